@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"crypto/sha256"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
@@ -10,7 +9,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -152,10 +150,6 @@ func appKeyPolicyName(key *fsmpb.CreateSession) string {
 	return key.Policy
 }
 
-func (ss *sessionTable) isKeyOrIDTaken(key *fsmpb.CreateSession) bool {
-	return ss.isKeyTaken(session.KeyHash(key.KeyHash)) || ss.findByID(session.ID(key.Id)) != 0
-}
-
 // createApplication creates an application with its account.
 func (s *state) createApplication(settings *AppSettings, r *fsmpb.Result) (account userSlot) {
 	account = s.users.add(settings.Name)
@@ -211,67 +205,6 @@ func (s *state) createPermanentKey(user userSlot, roles uint8, key *fsmpb.Create
 	s.emitSessionEvent(slot, Event{Kind: EventLogin, Method: "trusted"})
 }
 
-// DeclaredKeyID returns the session ID of a key that is declared in a configuration. It is equal in all clusters.
-func DeclaredKeyID(key session.KeyHash) session.ID {
-	digest := sha256.Sum256(append([]byte("declared key ID:"), key[:]...))
-	return session.ID(digest[:session.IDBytes])
-}
-
-// WasKeyIDDeclared reports whether a DeclareKeys command has added or revoked the session ID since the last restore.
-func (m *Machine) WasKeyIDDeclared(id session.ID) bool {
-	return withReadLock(m, func(s *state) bool { return s.declaredKeys.Has(id) })
-}
-
-func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
-	role, err := parseRoles("role", []fsmpb.Role{c.Role})
-	for _, hash := range c.KeyHashes {
-		err = cmp.Or(err, check.KeyHash("key_hashes", hash))
-	}
-	for _, id := range c.RevokedIds {
-		err = cmp.Or(err, check.SessionID("revoked_ids", id))
-	}
-	if err != nil {
-		return err
-	}
-	if err := s.requireAdmin(c.Caller); err != nil {
-		return err
-	}
-	user := s.users.find(c.User)
-	switch {
-	case !s.users.hasAccount(user):
-		return contract.ErrNoSuchUser()
-	case len(c.KeyHashes) > 0 && s.users.at(user).isDisabled():
-		return contract.ErrUserDisabled()
-	case len(c.KeyHashes) > 0 && s.users.at(user).roles&role == 0:
-		return errMissingRole()
-	case !s.declaredKeys.HasRoomFor(len(c.KeyHashes) + len(c.RevokedIds)):
-		return reject.ClusterLimit("keys")
-	case s.sessions.n+len(c.KeyHashes) > maxSessions:
-		return reject.ClusterLimit("sessions")
-	}
-	for _, id := range c.RevokedIds {
-		s.declaredKeys.Add(session.ID(id))
-	}
-	policy := ""
-	if listed := s.users.policiesOf(user); len(listed) > 0 {
-		policy = s.policies.at(listed[0]).Name
-	}
-	for _, hash := range c.KeyHashes {
-		id := DeclaredKeyID(session.KeyHash(hash))
-		key := &fsmpb.CreateSession{KeyHash: hash, Id: id[:], Policy: policy}
-		if !s.declaredKeys.Has(id) && !s.sessions.isKeyOrIDTaken(key) {
-			s.createPermanentKey(user, role, key)
-		}
-		s.declaredKeys.Add(id)
-	}
-	for _, id := range c.RevokedIds {
-		if slot := s.findSessionServedByNode(s.Origin, session.ID(id)); slot != 0 && s.sessions.at(slot).user == user {
-			s.removeSession(slot, CauseRevoked)
-		}
-	}
-	return nil
-}
-
 func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *session.Error {
 	if err := s.requireAdmin(c.Caller); err != nil {
 		return err
@@ -295,19 +228,16 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 	return nil
 }
 
-// onlyTogglesDisabled reports whether a PutUser only disables or enables the user, the only change allowed for an
-// application user.
-func onlyTogglesDisabled(c *fsmpb.PutUser) bool {
-	return c.Mode == fsmpb.PutUser_MODE_UPDATE && c.Disabled != nil && c.PasswordHash == nil && !changesSettings(c)
+// applicationOfKey returns the application whose keyspace the session's key may access, or nil.
+func (s *state) applicationOfKey(r *sessionRec) *appdb.Application {
+	if app := s.users.applications[r.user]; app != nil && s.retainedRoles(r)&roleService != 0 {
+		return app
+	}
+	return nil
 }
 
-// changesSettings reports whether c changes anything but the password and whether the user is disabled.
-func changesSettings(c *fsmpb.PutUser) bool {
-	changesRights := c.Roles != nil || c.Policies != nil || c.Sites != nil || c.Md5Login != nil
-	return changesRights || c.NewName != "" || changesUserInfo(c)
-}
-
-// errNameReservedForAppUsers rejects an account name that has the form of an application user's.
-func errNameReservedForAppUsers() *session.Error {
-	return session.Invalid("user", "must not contain %q: users of applications have such names", username.RealmSeparator)
+// errApplicationInUse rejects deleting an application that has sessions.
+func errApplicationInUse() *session.Error {
+	return &session.Error{Code: session.CodeConflict, Field: "sessions",
+		Message: "the application has sessions; revoke them first"}
 }

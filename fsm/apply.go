@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/entry"
@@ -48,12 +47,6 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	return out, nil
 }
 
-func (m *Machine) withWriteLock(f func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f()
-}
-
 // beginEntry advances the index and the clock. After it the entry cannot fail.
 func (m *Machine) beginEntry(index uint64, clockMS int64) {
 	s := m.state
@@ -68,45 +61,9 @@ func (m *Machine) beginEntry(index uint64, clockMS int64) {
 		s.registry.Expire()
 		if s.migration.isServing() {
 			s.expireGracePeriods()
-			s.removeUnconfirmedSessions()
+			s.removeSessionsWithExpiredClaims()
 		}
 	})
-}
-
-// removeEnded removes what has ended, in the order of removeNext, until budget removals are used up. It returns the
-// removed sessions, and resets the budget that the entry's logins share.
-func (m *Machine) removeEnded(budget int) []EndedSession {
-	s := m.state
-	r := removalRun{budget: budget, backlog: true, done: !s.migration.isServing()}
-	for count := removalsPerLock; !r.done; count += removalsPerLock {
-		m.withWriteLock(func() {
-			for i := 0; i < removalsPerLock && !r.done; i++ {
-				s.removeNext(&r)
-			}
-		})
-		if count%removalsPerYield == 0 {
-			runtime.Gosched() // removal is never urgent, so let other goroutines run
-		}
-	}
-	s.quota = newEvictionBudget(r.backlog, m.removalsPerEntry)
-	return r.ended
-}
-
-// removalRun is the progress of the removals at the start of an entry.
-type removalRun struct {
-	ended   []EndedSession
-	budget  int  // removals that are left
-	backlog bool // expired or revoked sessions may remain
-	done    bool
-}
-
-// removeNext removes the first of these: an expired session, a revoked session, an expired plain key, an orphan.
-func (s *state) removeNext(r *removalRun) {
-	before := s.sessions.n
-	r.backlog = s.removeNextExpiredSession(r) || s.purgeNextRevoked(r)
-	removed := r.backlog || s.applications.RemoveExpiredKey() || s.users.dropOldestOrphan()
-	r.budget -= max(1, before-s.sessions.n) // delegated sessions count too
-	r.done = !removed || r.budget <= 0
 }
 
 func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int) []BatchResult {
@@ -232,7 +189,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_BeginImport:
 		return s.beginImport(k.BeginImport, r)
 	case *fsmpb.Command_ImportRevisions:
-		return s.importPolicyRevisions(k.ImportRevisions, r)
+		return s.importRevisions(k.ImportRevisions, r)
 	case *fsmpb.Command_ImportUsers:
 		return s.importUsers(k.ImportUsers, r)
 	case *fsmpb.Command_ImportSessions:
@@ -240,15 +197,15 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_FinishImport:
 		return s.finishImport(k.FinishImport)
 	case *fsmpb.Command_CloseCluster:
-		return s.closeClusterForMigration(r)
+		return s.closeCluster(r)
 	case *fsmpb.Command_LeaveCluster:
-		return s.commitMigration(k.LeaveCluster)
+		return s.leaveCluster(k.LeaveCluster)
 	case *fsmpb.Command_OpenCluster:
-		return s.reopenClusterToClients(k.OpenCluster)
+		return s.openCluster(k.OpenCluster)
 	case *fsmpb.Command_ReportBackup:
-		return s.emitBackupStartedEvent(k.ReportBackup)
+		return s.reportBackup(k.ReportBackup)
 	case *fsmpb.Command_LoginFailed:
-		return s.reportFailedLogin(k.LoginFailed)
+		return s.loginFailed(k.LoginFailed)
 	case *fsmpb.Command_PutApplication:
 		return s.putApplication(k.PutApplication, r)
 	case *fsmpb.Command_DeleteApplication:
@@ -267,12 +224,49 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_RedeemSiteCode:
 		return s.redeemSiteCode(k.RedeemSiteCode, r)
 	case *fsmpb.Command_RevokeIdentity:
-		return s.logoutProviderIdentity(k.RevokeIdentity, r)
+		return s.revokeIdentity(k.RevokeIdentity, r)
 	case *fsmpb.Command_BindDevice:
 		return s.bindDevice(k.BindDevice, r)
 	case *fsmpb.Command_RotateByDevice:
-		return s.rotateDeviceBoundKey(k.RotateByDevice, r)
+		return s.rotateByDevice(k.RotateByDevice, r)
 	}
 	_, err := s.registry.Apply(c, r) // no table handles NoOp, or an ignorable command of a newer release
 	return err
+}
+
+// ApplyResult is the outcome of one entry. The caller owns it.
+type ApplyResult struct {
+	Index   uint64
+	ClockMS int64 // the replicated clock after the entry
+	// Ignored reports that the entry was proposed for a different Raft term than the one in which it was logged. It
+	// changed nothing, not even the clock.
+	Ignored bool
+	Batches []BatchResult
+	// Ended lists the expired sessions first, then those removed as side effects of commands, each in removal order.
+	Ended []EndedSession
+	// Emptied reports that an import began and discarded all users and sessions. They are not listed in Ended.
+	Emptied bool
+	// Messages between nodes about seal keys. They are not part of the state, so a node that restores a snapshot misses
+	// them.
+	SealQueries []SealKeyQuery
+	SealReplies []SealKeyReply
+	Events      []Event // in order; nil unless Options.Events is set
+}
+
+// BatchResult holds the results of one batch's commands, in order. They have no session payloads unless Options.Awaited
+// returns true.
+type BatchResult struct {
+	Origin      string
+	Incarnation uint64
+	Number      uint64
+	Results     []*fsmpb.Result
+}
+
+// EndedSession is a session that an entry removed without a command that targets it by id or user.
+type EndedSession struct {
+	ID         session.ID
+	Number     uint64
+	User       string
+	Cause      SessionEndCause
+	DeadlineMS int64 // 0 = never
 }

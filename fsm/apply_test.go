@@ -61,7 +61,7 @@ func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
 	for len(got) < len(want) {
 		l.clock += int64(random.IntN(4000))
 		applied := l.apply()
-		if len(applied.Ended) > fsm.DefaultEndsPerEntry {
+		if len(applied.Ended) > fsm.DefaultRemovalsPerEntry {
 			t.Fatalf("one entry ended %d", len(applied.Ended))
 		}
 		for _, e := range applied.Ended {
@@ -74,7 +74,7 @@ func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Fatal("the sessions ended in another order")
 	}
-	if st := l.m.Stats(); st.Sessions != 0 || st.ShellUsers != 0 || st.Addresses != 0 || st.BlobBytes != 0 {
+	if st := l.m.Stats(); st.Sessions != 0 || st.UsersWithoutAccount != 0 || st.Addresses != 0 || st.BlobBytes != 0 {
 		t.Fatalf("something is left: %+v", st)
 	}
 }
@@ -83,7 +83,7 @@ func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
 func TestExpiry_EntryBudget(t *testing.T) {
 	t.Parallel()
 	const sessions = fsmentry.MaxRemovals + 500
-	l := newLog(t, fsm.Options{EndsPerEntry: 7})
+	l := newLog(t, fsm.Options{RemovalsPerEntry: 7})
 	for first := 0; first < sessions; first += 500 {
 		var commands []*fsmpb.Command
 		for n := first; n < min(first+500, sessions); n++ {
@@ -131,7 +131,7 @@ func TestReplay_IsDeterministicFromAnySnapshot(t *testing.T) {
 	for seed := range uint64(testutil.Count(2, 6)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			whole := newLog(t, fsm.Options{EndsPerEntry: 2, HashSeed: 1})
+			whole := newLog(t, fsm.Options{RemovalsPerEntry: 2, HashSeed: 1})
 			h := newHistory(seed)
 			cuts := [][]byte{snapshotOf(t, whole.m)}
 			first := whole.index
@@ -141,7 +141,7 @@ func TestReplay_IsDeterministicFromAnySnapshot(t *testing.T) {
 				cuts = append(cuts, snapshotOf(t, whole.m))
 			}
 			for cut, snapshot := range cuts {
-				m := restored(t, snapshot, fsm.Options{EndsPerEntry: 2, HashSeed: seed * 77})
+				m := restored(t, snapshot, fsm.Options{RemovalsPerEntry: 2, HashSeed: seed * 77})
 				for i := cut; i < entries; i++ {
 					if _, err := m.Apply(first+uint64(i)+1, term, whole.entries[i]); err != nil {
 						t.Fatal(err)
@@ -230,7 +230,7 @@ func TestRemoved_ReportsEveryRemoval(t *testing.T) {
 	for seed := range uint64(testutil.Count(3, 10)) {
 		recorded, causes := map[session.ID]bool{}, map[fsm.SessionEndCause]int{}
 		l, h := newLog(t,
-			fsm.Options{EndsPerEntry: 2, Self: firstNode, Removed: func(id session.ID, cause fsm.SessionEndCause) {
+			fsm.Options{RemovalsPerEntry: 2, Self: firstNode, Removed: func(id session.ID, cause fsm.SessionEndCause) {
 				causes[cause]++
 				if !recorded[id] {
 					t.Errorf("seed %d: a session that is not there has gone", seed)

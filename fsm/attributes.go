@@ -1,8 +1,8 @@
 package fsm
 
 import (
-	"crypto/sha256"
 	"slices"
+	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
@@ -37,8 +37,8 @@ func (s *state) releaseSealKeys(blob attrs.Blob) {
 	}
 }
 
-// buildInitialAttributeBlob returns the blob for a new session: its attributes merged into before, which may be nil.
-func (s *state) buildInitialAttributeBlob(
+// initialAttributes returns the blob for a new session: its attributes merged into before, which may be nil.
+func (s *state) initialAttributes(
 	before attrs.Blob, attributes []*fsmpb.Attribute, limit int,
 ) (attrs.Blob, *session.Error) {
 	if len(attributes) == 0 {
@@ -76,12 +76,6 @@ func (r SessionRecord) MayWriteAttributes(roles []session.Role) bool {
 	)
 }
 
-// LoginInheritsAttributes reports whether a login inherits the attributes of the session that it replaces.
-// User-writable attributes must not enter a session whose attributes only services may write.
-func LoginInheritsAttributes(from, to session.AttributesWriter) bool {
-	return from == session.WriteByService || to == session.WriteByBearer
-}
-
 // loginSetsForbiddenAttributes reports whether a login sets attributes that its policy allows only services to write.
 func (s *state) loginSetsForbiddenAttributes(c *fsmpb.CreateSession, l *loginRequest) bool {
 	supplied := c.WritesLocal || slices.ContainsFunc(c.Attributes,
@@ -89,16 +83,86 @@ func (s *state) loginSetsForbiddenAttributes(c *fsmpb.CreateSession, l *loginReq
 	return supplied && !mayWriteAttributes(l.writer, s.policies.at(l.policy).AttributesWrite)
 }
 
-// InheritedAttributesDigest hashes those attributes of a replaced session that the node must copy to the new login
-// itself, because Apply cannot encrypt: sealed values, which are bound to their session, and the credentials attribute,
-// which the new session may seal. The digest detects concurrent changes to them. Apply copies the latest values of the
-// other attributes. all must be sorted by name.
-func InheritedAttributesDigest(all []Attribute) [sha256.Size]byte {
-	return digestInheritedAttributeBlob(attrs.Encode(all))
+// Attribute is one named value of a session: canonical JSON, or a sealed value.
+type Attribute = attrs.Attribute
+
+func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *session.Error {
+	changes, err := s.checkAttributeChanges(c.Changes)
+	if err != nil {
+		return withField("attributes", err)
+	}
+	presented, err := s.resolvePresentedKey(c, c.Caller)
+	if err != nil {
+		return err
+	}
+	slot := presented.slot
+	rec := s.sessions.at(slot)
+	if !mayWriteAttributes(presented.by.mayActForOthers(), s.policies.at(rec.policy).AttributesWrite) {
+		return contract.ErrAttributesForbidden()
+	}
+	if s.policies.at(rec.policy).Attributes == session.AttributesLocal {
+		return errStaleState(OutdatedLocation)
+	}
+	if c.IfVersion != nil && *c.IfVersion != rec.attributesVersion {
+		return contract.ErrVersionMismatch("attributes")
+	}
+	old := s.arena.Get(rec.attributes)
+	blob, err := s.mergeAttributes(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
+	if err != nil {
+		return withField("attributes", err)
+	}
+	if string(blob) != string(old) {
+		s.storeAttributesWithNewVersion(slot, blob)
+	}
+	s.recordTouch(slot, false)
+	s.setResultFromPresentedKey(presented, r)
+	return nil
 }
 
-func digestInheritedAttributeBlob(blob attrs.Blob) [sha256.Size]byte {
-	return sha256.Sum256(blob.Filter(func(name string, value []byte) bool {
-		return !seal.IsPlaintext(value) || name == contract.CredentialsAttribute
-	}))
+// storeAttributesWithNewVersion stores attributes under a new version, which is unique even for two patches in one
+// entry.
+func (s *state) storeAttributesWithNewVersion(slot sessionSlot, blob []byte) {
+	s.storeAttributes(slot, blob)
+	rec := s.sessions.mutable(slot)
+	rec.attributesVersion = max(s.index, rec.attributesVersion+1)
+}
+
+// storeAttributes replaces a session's attribute blob.
+func (s *state) storeAttributes(slot sessionSlot, blob []byte) {
+	rec := s.sessions.mutable(slot)
+	s.releaseSealKeys(s.arena.Get(rec.attributes))
+	s.retainSealKeys(blob)
+	s.arena.Replace(&rec.attributes, blob)
+}
+
+// checkUnsealedAttributeChanges is checkAttributeChanges that also rejects sealed (encrypted) values.
+func (s *state) checkUnsealedAttributeChanges(
+	changes []*fsmpb.AttributeChange,
+) (attrs.Changes, *session.Error) {
+	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !seal.IsPlaintext(c.Value) }) {
+		return nil, session.Invalid("", "a value is sealed")
+	}
+	return s.checkAttributeChanges(changes)
+}
+
+// mergeAttributes is attrs.Blob.Merge for a stored blob.
+func (s *state) mergeAttributes(
+	old attrs.Blob, changes attrs.Changes, maxBytes int,
+) (attrs.Blob, *session.Error) {
+	blob, err := old.Merge(changes, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	return blob, s.checkMemoryGrowth(len(blob) - len(old))
+}
+
+func isReservedAttribute(name string) bool {
+	return strings.HasPrefix(name, contract.ReservedAttributePrefix)
+}
+
+func attributesLocation(local bool) session.AttributesLocation {
+	if local {
+		return session.AttributesLocal
+	}
+	return session.AttributesShared
 }

@@ -203,7 +203,7 @@ func TestLogin_ReplacesSession(t *testing.T) {
 			}
 			l.wantLive(1, false)
 			l.wantLive(2, true)
-			if st := l.m.Stats(); st.Sessions != 1 || st.ShellUsers != 1 {
+			if st := l.m.Stats(); st.Sessions != 1 || st.UsersWithoutAccount != 1 {
 				t.Fatalf("left: %+v", st)
 			}
 		})

@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// deviceBindingFields are the optional fields of a session that is bound to a device or must soon be bound.
-type deviceBindingFields struct {
+// deviceFields are the optional fields of a session that is bound to a device or must soon be bound.
+type deviceFields struct {
 	keyExpiryMS   int64   // when the current key expires
 	keyLifetimeMS int64   // lifetime of each new key; 0 = no device is bound yet
 	keys          mem.Ref // challenge secret and public key; 0 = no device is bound yet
@@ -22,21 +22,21 @@ type deviceBindingFields struct {
 	reported bool
 }
 
-const deviceExtrasBytes = 3 * 8
+const deviceFieldsBytes = 3 * 8
 
 func (r *sessionRec) requiresDeviceBinding() bool { return r.flags&sessionNeedsDevice != 0 }
 
-func parseDeviceBindingFields(b []byte) (x deviceBindingFields) {
-	if len(b) != deviceExtrasBytes {
+func parseDeviceFields(b []byte) (x deviceFields) {
+	if len(b) != deviceFieldsBytes {
 		return x
 	}
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
-	return deviceBindingFields{
+	return deviceFields{
 		keyExpiryMS: int64(at(0)), keyLifetimeMS: int64(at(1)), keys: mem.Ref(at(2)), reported: at(2)>>32 != 0,
 	}
 }
 
-func (x deviceBindingFields) appendTo(out []byte) []byte {
+func (x deviceFields) appendTo(out []byte) []byte {
 	keysAndFlag := uint64(x.keys)
 	if x.reported {
 		keysAndFlag |= 1 << 32
@@ -126,7 +126,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	s.sessions.cancelDeviceBindingDeadline(slot)
 	rec := s.sessions.mutable(slot)
 	x := s.sessions.optionalFieldsOf(rec)
-	x.device = deviceBindingFields{
+	x.device = deviceFields{
 		keyExpiryMS: s.ClockMS + c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(slices.Concat(c.Secret, c.PublicKey)),
 	}
 	rec.flags |= sessionNeedsDevice
@@ -144,9 +144,8 @@ func (s *state) canBindDevice(slot sessionSlot) bool {
 	return !r.isPermanent() && !s.sessions.isDeviceBound(slot) && s.policies.at(r.policy).DeviceBound != session.DeviceOff
 }
 
-// rotateDeviceBoundKey issues a bound session's next key. It emits no audit event, because it happens every few
-// minutes.
-func (s *state) rotateDeviceBoundKey(c *fsmpb.RotateByDevice, r *fsmpb.Result) *session.Error {
+// rotateByDevice issues a bound session's next key. It emits no audit event, because it happens every few minutes.
+func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) *session.Error {
 	err := cmp.Or(
 		check.SessionID("id", c.Id),
 		check.KeyHash("key_hash", c.KeyHash),
@@ -173,7 +172,7 @@ func (s *state) rotateDeviceBoundKey(c *fsmpb.RotateByDevice, r *fsmpb.Result) *
 	x.device.keyLifetimeMS, x.device.reported = c.KeyMs, false
 	s.sessions.setOptionalFields(rec, x)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
-	s.recordTouch(slot, true) // recorded as a keep-alive (tickle), because the browser refreshes without user activity
+	s.recordTouch(slot, true) // recorded as a tickle, because the browser refreshes without user activity
 	s.setSessionResult(slot, "", r)
 	return nil
 }
@@ -241,4 +240,16 @@ func (m *Machine) IsKeyReuseReported(id session.ID) bool {
 
 func checkKeyLifetime(field string, ms int64) *session.Error {
 	return check.Range(field, ms, minKeyLifetimeMS, maxKeyLifetimeMS)
+}
+
+// errDeviceProofRequired rejects rotating a bound session's key without its device's proof.
+func errDeviceProofRequired() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "device",
+		Message: "the session is bound to a device; only that device can request another key"}
+}
+
+// errDeviceNotBindable rejects binding a session that cannot be bound.
+func errDeviceNotBindable() *session.Error {
+	return &session.Error{Code: session.CodeConflict, Field: "device",
+		Message: "the session is bound to a device already, is permanent, or its policy has device_bound: off"}
 }

@@ -124,7 +124,7 @@ func TestEvents_ReportEachSessionOnce(t *testing.T) {
 			t.Parallel()
 			h := newHistory(1000 + seed)
 			ends := 1 + h.IntN(6)
-			l, m := newLog(t, fsm.Options{EndsPerEntry: ends, HashSeed: seed, Events: true}), newModel(ends)
+			l, m := newLog(t, fsm.Options{RemovalsPerEntry: ends, HashSeed: seed, Events: true}), newModel(ends)
 			recorded, days := map[session.ID]bool{}, eventActivity{}
 			for range 300 {
 				l.clock += h.advance()
@@ -138,7 +138,7 @@ func TestEvents_ReportEachSessionOnce(t *testing.T) {
 				days.compare(t, l.m)
 				compareRecorded(t, recorded, m)
 				if h.chance(5) {
-					l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: ends, HashSeed: h.Uint64(), Events: true})
+					l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: ends, HashSeed: h.Uint64(), Events: true})
 				}
 			}
 		})

@@ -1,99 +1,14 @@
 package fsm
 
 import (
-	"encoding/binary"
+	"bytes"
 	"time"
 
-	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
-	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-// The bits of sessionRec.flags.
-const (
-	sessionPermanent    = 1 << iota // never expires
-	sessionIdleOverride             // has a per-session idle timeout: see extras
-	// its last recorded use was a keep-alive, not user activity; see optionalSessionFields
-	sessionTickled
-	sessionAddressBound // bound to its address, regardless of its policy
-	sessionNodeLocal    // served by one node only: see extras
-	// an application's session: its key hash is that of a Redis key name and cannot authenticate; see
-	// optionalSessionFields
-	sessionInApplication
-	sessionRelated     // it has relations: see extras
-	sessionNeedsDevice // it is bound to a device, or must soon be bound; see optionalSessionFields
-
-	flagsWithExtras = sessionIdleOverride | sessionTickled | sessionNodeLocal | sessionInApplication | sessionRelated |
-		sessionNeedsDevice
-)
-
-func (r *sessionRec) isPermanent() bool         { return r.flags&sessionPermanent != 0 }
-func (r *sessionRec) hasIdleOverride() bool     { return r.flags&sessionIdleOverride != 0 }
-func (r *sessionRec) lastUseWasKeepAlive() bool { return r.flags&sessionTickled != 0 }
-
-func (r *sessionRec) belongsToApplication() bool { return r.flags&sessionInApplication != 0 }
-
-// optionalSessionFields are rarely used session fields, stored in the arena.
-type optionalSessionFields struct {
-	idleMS, windowMS int64   // set if the flag sessionIdleOverride is; idleMS 0 = no idle timeout
-	activityMS       int64   // set if the flag sessionTickled is: the time of the last user activity
-	node             uint32  // with sessionNodeLocal: the owner's index in nodes
-	related          mem.Ref // with sessionRelated: its relations
-
-	// If the flag sessionInApplication is set: the value of the Redis key, which is freed with the session, and the group
-	// that has its application, database and prefix.
-	value mem.Ref
-	group appdb.GroupID
-
-	device deviceBindingFields // with sessionNeedsDevice
-}
-
-func (ss *sessionTable) optionalFieldsOf(r *sessionRec) optionalSessionFields {
-	return parseOptionalSessionFields(ss.arena.Get(r.extras))
-}
-
-// appendTo encodes the fields that a session with these flags needs. An application's session fits a blob of 24 bytes.
-// References have a fixed size, because they differ between nodes and the accounted bytes must not.
-func (x optionalSessionFields) appendTo(b []byte, flags uint8) []byte {
-	b = appendUint64s(b, uint64(x.group)<<32|uint64(x.value))
-	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.idleMS)), uint64(x.windowMS))
-	if flags&flagsWithExtras&^(sessionInApplication|sessionIdleOverride) != 0 {
-		b = appendUint64s(b, uint64(x.activityMS), uint64(x.related)<<32|uint64(x.node))
-	}
-	if flags&sessionNeedsDevice != 0 {
-		b = x.device.appendTo(b)
-	}
-	return b
-}
-
-func parseOptionalSessionFields(b []byte) (x optionalSessionFields) {
-	if len(b) == 0 {
-		return x
-	}
-	x.value, x.group = mem.Ref(binary.LittleEndian.Uint32(b)), appdb.GroupID(binary.LittleEndian.Uint32(b[4:]))
-	idle, idleBytes := binary.Uvarint(b[8:])
-	window, windowBytes := binary.Uvarint(b[8+idleBytes:])
-	x.idleMS, x.windowMS = int64(idle), int64(window)
-	b = b[8+idleBytes+windowBytes:]
-	if len(b) > 0 {
-		x.activityMS = int64(binary.LittleEndian.Uint64(b))
-		x.node, x.related = binary.LittleEndian.Uint32(b[8:]), mem.Ref(binary.LittleEndian.Uint32(b[12:]))
-		x.device = parseDeviceBindingFields(b[16:])
-	}
-	return x
-}
-
-// setOptionalFields stores x in the record if the record's flags require optional fields.
-func (ss *sessionTable) setOptionalFields(r *sessionRec, x optionalSessionFields) {
-	ss.arena.Free(r.extras)
-	r.extras = 0
-	if r.flags&flagsWithExtras != 0 {
-		r.extras = ss.arena.Put(x.appendTo(make([]byte, 0, 64), r.flags))
-	}
-}
 
 // checkIdleOverride validates a per-session idle timeout; 0 = none.
 func checkIdleOverride(field string, ms int64) *session.Error {
@@ -104,7 +19,7 @@ func checkIdleOverride(field string, ms int64) *session.Error {
 }
 
 // idleExpiry returns when a per-session idle timeout expires. Policy changes do not affect it.
-func (x optionalSessionFields) idleExpiry(lastUse int64) int64 {
+func (x optionalFields) idleExpiry(lastUse int64) int64 {
 	if x.idleMS == 0 {
 		return forever
 	}
@@ -139,10 +54,19 @@ func (t *sessionTimers) expiriesOf(r *sessionRec) sessionExpiries {
 	return t.expiriesUnderPolicy(t.policies.at(r.policy), r)
 }
 
+// expiries returns the expiries that the policy's own timeouts give a session.
+func (p *policy) expiries(r *sessionRec, lastActivityMS int64) sessionExpiries {
+	return sessionExpiries{
+		idle:     p.idleTimeout.expiry(r.lastUseMS),
+		inactive: p.inactivityTimeout.expiry(lastActivityMS),
+		absolute: p.absoluteExpiry(r.createdMS),
+	}
+}
+
 // expiriesUnderPolicy is expiriesOf as if the session's policy were p.
 func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExpiries {
 	if r.flags == 0 {
-		return sessionExpiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastUseMS), p.absoluteExpiry(r.createdMS)}
+		return p.expiries(r, r.lastUseMS)
 	}
 	if r.isPermanent() {
 		return sessionExpiries{forever, forever, forever}
@@ -151,7 +75,7 @@ func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExp
 	if r.isDelegated() { // it otherwise ends with its parent
 		return sessionExpiries{x.idleExpiry(r.lastUseMS), forever, forever}
 	}
-	e := sessionExpiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastActivity(x)), p.absoluteExpiry(r.createdMS)}
+	e := p.expiries(r, r.lastActivity(x))
 	if r.hasIdleOverride() {
 		e.idle = x.idleExpiry(r.lastUseMS)
 	}
@@ -163,8 +87,8 @@ func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExp
 
 func (t *sessionTimers) deadlineMS(r *sessionRec) int64 { return t.expiriesOf(r).earliest() }
 
-func (r *sessionRec) lastActivity(x optionalSessionFields) int64 {
-	if r.lastUseWasKeepAlive() {
+func (r *sessionRec) lastActivity(x optionalFields) int64 {
+	if r.isTickled() {
 		return x.activityMS
 	}
 	return r.lastUseMS
@@ -198,8 +122,8 @@ func (t *sessionTimers) touchWindowMS(r *sessionRec) int64 {
 	return window
 }
 
-// schedule adds a session to the heaps for its timers. Permanent sessions are in no heap. Delegated sessions are
-// not in the heaps used for eviction.
+// schedule adds a session to the heaps for its timers. Permanent sessions are in no heap. Delegated sessions are not in
+// the heaps used for eviction.
 func (t *sessionTimers) schedule(slot sessionSlot) {
 	r := t.sessions.at(slot)
 	p := t.policies.at(r.policy)
@@ -221,7 +145,7 @@ func (t *sessionTimers) schedule(slot sessionSlot) {
 	case x.idleMS != 0:
 		p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 	}
-	if r.hasIdleOverride() || r.lastUseWasKeepAlive() {
+	if r.hasIdleOverride() || r.isTickled() {
 		p.inactive.push(slot, r.lastActivity(x))
 	}
 	if r.hasIdleOverride() {
@@ -249,140 +173,12 @@ func (t *sessionTimers) unschedule(slot sessionSlot) {
 	case t.sessions.optionalFieldsOf(r).idleMS != 0:
 		p.overridden.remove(slot)
 	}
-	if r.hasIdleOverride() || r.lastUseWasKeepAlive() {
+	if r.hasIdleOverride() || r.isTickled() {
 		p.inactive.remove(slot)
 	}
 	if r.hasIdleOverride() {
 		p.recent.remove(slot)
 	}
-}
-
-// recordTouch records an activity or a tickle at the current clock. The session must be active: a use never revives
-// one.
-func (s *state) recordTouch(slot sessionSlot, isTickle bool) {
-	s.recordTouchAt(slot, isTickle, s.ClockMS)
-}
-
-// recordTouchAt is recordTouch at a given time, no later than the clock. A later use may already be recorded.
-func (s *state) recordTouchAt(slot sessionSlot, isTickle bool, at int64) {
-	if r := s.sessions.at(slot); !isTickle || r.isPermanent() || !s.policies.at(r.policy).NoTickle {
-		s.advanceTimers(slot, isTickle, at)
-	}
-}
-
-// advanceTimers is recordTouchAt regardless of the policy's NoTickle.
-//
-// Under a policy without an inactivity timeout, a tickle is recorded as an activity. Every session thus has a last
-// activity if the policy gains such a timeout.
-func (s *state) advanceTimers(slot sessionSlot, isTickle bool, at int64) {
-	r := s.sessions.mutable(slot)
-	p := s.policies.at(r.policy)
-	if r.isPermanent() {
-		s.setLastUse(slot, max(r.lastUseMS, at))
-		return
-	}
-	if r.isDelegated() {
-		s.touchDelegatedSession(slot, max(r.lastUseMS, at))
-		if parent := s.sessions.browserSessionOf(slot); parent != slot {
-			s.advanceTimers(parent, isTickle, at)
-		}
-		return
-	}
-	if !isTickle || p.InactivityTimeout == 0 {
-		s.timers.recordActivity(slot, r, p, at)
-	} else if at > r.lastUseMS {
-		s.timers.saveLastActivity(slot, r, p)
-	}
-	if at <= r.lastUseMS {
-		return
-	}
-	s.setLastUse(slot, at)
-	if !r.hasIdleOverride() {
-		p.idle.increaseKey(slot, at)
-		return
-	}
-	p.recent.increaseKey(slot, at)
-	if x := s.sessions.optionalFieldsOf(r); x.idleMS != 0 {
-		p.overridden.increaseKey(slot, x.idleExpiry(at))
-	}
-}
-
-// touchDelegatedSession is recordTouchAt for a delegated session, which has at most one timer.
-func (s *state) touchDelegatedSession(slot sessionSlot, at int64) {
-	s.setLastUse(slot, at)
-	r := s.sessions.at(slot)
-	if x := s.sessions.optionalFieldsOf(r); x.idleMS != 0 {
-		s.policies.at(r.policy).overridden.increaseKey(slot, x.idleExpiry(at))
-	}
-}
-
-// recordActivity updates the time of the session's last user activity to at, unless a later activity is recorded. The
-// time is stored separately only if it precedes the last use; otherwise recordTouchAt stores it as the last use, which
-// then represents both.
-func (t *sessionTimers) recordActivity(slot sessionSlot, r *sessionRec, p *policy, at int64) {
-	x := t.sessions.optionalFieldsOf(r)
-	if at <= r.lastActivity(x) {
-		return
-	}
-	if at < r.lastUseMS { // a tickle came after it
-		x.activityMS = at
-		t.sessions.setOptionalFields(r, x)
-		p.inactive.increaseKey(slot, at)
-		return
-	}
-	if r.hasIdleOverride() {
-		p.inactive.increaseKey(slot, at)
-	}
-	if !r.lastUseWasKeepAlive() {
-		return
-	}
-	if !r.hasIdleOverride() {
-		p.inactive.remove(slot)
-	}
-	x.activityMS = 0
-	r.flags &^= sessionTickled
-	t.sessions.setOptionalFields(r, x)
-}
-
-// saveLastActivity saves the last activity separately before a tickle advances the last use.
-func (t *sessionTimers) saveLastActivity(slot sessionSlot, r *sessionRec, p *policy) {
-	if r.lastUseWasKeepAlive() {
-		return
-	}
-	if !r.hasIdleOverride() {
-		p.inactive.push(slot, r.lastUseMS)
-	}
-	x := t.sessions.optionalFieldsOf(r)
-	x.activityMS = r.lastUseMS
-	r.flags |= sessionTickled
-	t.sessions.setOptionalFields(r, x)
-}
-
-// touchIfStale records an activity if more than half the touch window has passed since the last one. Deadlines allow
-// for unrecorded uses within the whole window.
-func (s *state) touchIfStale(slot sessionSlot) {
-	r := s.sessions.at(slot)
-	if s.ClockMS-r.lastActivity(s.sessions.optionalFieldsOf(r)) > s.timers.touchWindowMS(r)/2 {
-		s.recordTouch(slot, false)
-	}
-}
-
-// addressBinding returns the effective address binding of a session.
-func (ps *policyTable) addressBinding(r *sessionRec) session.AddressBinding {
-	if r.flags&sessionAddressBound != 0 {
-		return session.BindStrict
-	}
-	return ps.byIndex[r.policy].BindAddress
-}
-
-// allowsAddress reports whether the session's key may be presented from an address (16 bytes, or empty if unknown). Any
-// address of the same client network is accepted.
-func (s *state) allowsAddress(slot sessionSlot, address []byte) bool {
-	r := s.sessions.at(slot)
-	if s.policies.addressBinding(r) != session.BindStrict || r.address == ([16]byte{}) {
-		return true
-	}
-	return len(address) == len(r.address) && sameClientNetwork(r.address, [16]byte(address))
 }
 
 // zeroIfNeverExpires converts forever to 0, which means "never" outside this package.
@@ -403,50 +199,80 @@ func (t *sessionTimers) clientVisibleExpiries(r *sessionRec) sessionExpiries {
 	return e
 }
 
-// removeNextExpiredSession removes the session with the earliest deadline, or returns false if that has not passed.
-func (s *state) removeNextExpiredSession(run *removalRun) bool {
-	d, ok := s.policies.nextToExpire()
-	if !ok || d.deadline > s.ClockMS {
-		return false
-	}
-	cause := s.timers.expiriesOf(s.sessions.at(d.slot)).cause()
-	run.ended = append(run.ended, s.newEndedSession(d.slot, d.deadline, cause))
-	s.removeSession(d.slot, cause)
-	return true
+// setIdleTimeout sets a per-session idle timeout. The session was just used, so this cannot make it expire.
+func (t *sessionTimers) setIdleTimeout(slot sessionSlot, idle time.Duration) {
+	t.unschedule(slot)
+	rec := t.sessions.mutable(slot)
+	x := t.sessions.optionalFieldsOf(rec)
+	x.idleMS, x.windowMS = idle.Milliseconds(), t.policies.at(rec.policy).SessionTouchWindow(idle).Milliseconds()
+	rec.flags |= sessionIdleOverride
+	t.sessions.setOptionalFields(rec, x)
+	t.schedule(slot)
 }
 
-func (s *state) newEndedSession(slot sessionSlot, deadline int64, cause SessionEndCause) EndedSession {
-	r := s.sessions.at(slot)
-	return EndedSession{
-		ID: r.id, Number: r.number, User: string(s.users.name(r.user)), Cause: cause, DeadlineMS: zeroIfNeverExpires(deadline),
+// endCauseOf returns why a stored session is no longer active.
+func (t *sessionTimers) endCauseOf(r *sessionRec) SessionEndCause {
+	if ends := t.expiriesOf(r); ends.earliest() <= t.env.ClockMS {
+		return ends.cause()
 	}
+	return CauseUser
 }
 
-// nextDeadline returns the earliest time at which something expires. This includes grace periods and challenge secrets,
-// so that their secrets are erased without waiting for the next write. Sessions do not expire while a migration or
-// restore keeps the cluster from serving.
-func (s *state) nextDeadline() (int64, bool) {
-	next := forever
-	if at, ok := s.challenges.NextExpiryMS(); ok {
-		next = at
-	}
-	if !s.migration.isServing() {
-		return zeroIfNeverExpires(next), next != forever
-	}
-	if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {
-		return s.ClockMS, true
-	}
-	if d, ok := s.policies.nextToExpire(); ok {
-		next = min(next, d.deadline)
-	}
-	if at, ok := s.applications.NextExpiryMS(); ok {
-		next = min(next, at)
-	}
-	if grace, ok := s.sessions.graces.Min(); ok {
-		next = min(next, grace.ms)
-	}
-	if claims, ok := s.sessions.unconfirmed.Min(); ok {
-		next = min(next, claims.ms)
-	}
-	return zeroIfNeverExpires(next), next != forever
+// sessionDeadline is a session and its deadline.
+type sessionDeadline struct {
+	slot     sessionSlot
+	deadline int64
 }
+
+// nextToExpire returns the session that expires first, in the total order (deadline, session id) over all policies.
+//
+// The order is exact. The deadline of a session s is the minimum of its idle expiry I(s), inactivity expiry J(s) and
+// absolute expiry A(s). In each heap, a finite expiry is a strictly increasing function of the key:
+// slidingTimeout.expiry adds one constant above lapsed and a smaller one below it, the past lifetimes ascend, and in
+// overridden the key is the expiry. So a heap's order (key, id) equals the order (expiry, id), and its head is its
+// minimum pair. If the last use was an activity, the idle heap yields J. Otherwise it yields a time later than J(s),
+// which is harmless, because the inactive heap yields J(s) itself. The minimum over the heads is therefore the minimum
+// of all pairs (I, id), (J, id) and (A, id), which is the minimum (deadline, id). The result does not depend on the
+// order in which the heaps were built.
+func (ps *policyTable) nextToExpire() (d sessionDeadline, ok bool) { return earliestDeadline(ps.all()) }
+
+// earliestDeadline returns the session that expires first among the given policies, with its deadline.
+func earliestDeadline(candidates []*policy) (d sessionDeadline, ok bool) {
+	d.deadline = forever
+	var id []byte
+	consider := func(p *policy, slot sessionSlot, deadline int64) {
+		if deadline == forever || deadline > d.deadline {
+			return
+		}
+		candidateID := p.absolute.sessions.at(slot).id[:]
+		if !ok || deadline < d.deadline || bytes.Compare(candidateID, id) < 0 {
+			d, id = sessionDeadline{slot, deadline}, candidateID
+			ok = true
+		}
+	}
+	for _, p := range candidates {
+		if p == nil {
+			continue
+		}
+		if slot, end, found := p.overridden.min(); found {
+			consider(p, slot, end)
+		}
+		if slot, created, found := p.absolute.min(); found {
+			consider(p, slot, p.absoluteExpiry(created))
+		}
+		if slot, use, found := p.idle.min(); found {
+			consider(p, slot, min(p.idleTimeout.expiry(use), p.inactivityTimeout.expiry(use)))
+		}
+		if slot, activity, found := p.inactive.min(); found {
+			consider(p, slot, p.inactivityTimeout.expiry(activity))
+		}
+	}
+	return d, ok
+}
+
+const (
+	// forever is the deadline of a timer that never expires.
+	forever = int64(1<<63 - 1)
+	// maxPastLifetimes bounds how many earlier absolute lifetimes of one policy are in force at once.
+	maxPastLifetimes = 64
+)

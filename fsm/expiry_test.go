@@ -126,7 +126,7 @@ func TestInactivity_LongerTimeoutRevivesNothing(t *testing.T) {
 	for _, longer := range []int64{0, 600_000} {
 		t.Run(fmt.Sprint(longer), func(t *testing.T) {
 			t.Parallel()
-			l := newLog(t, fsm.Options{EndsPerEntry: 1})
+			l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
 			l.must(with(timers("default", 100_000, 0, 0), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(10_000)) }))
 			for n := range 6 {
 				l.must(create(trustedLogin(n, "ann")))
@@ -144,7 +144,7 @@ func TestInactivity_LongerTimeoutRevivesNothing(t *testing.T) {
 					l.wantLive(n, false)
 					l.wantCode(touch(n), codeUnauthenticated)
 				}
-				l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 1})
+				l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: 1})
 			}
 			l.wantLive(10, true)
 			if st := l.m.Stats(); st.Sessions != 1 {
@@ -276,7 +276,7 @@ func TestPermanent_EndsOnlyByRevocation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLog(t, fsm.Options{EndsPerEntry: 2})
+			l := newLog(t, fsm.Options{RemovalsPerEntry: 2})
 			l.must(with(timers("default", 5000, 9000, 0), func(p *fsmpb.PutPolicy) {
 				p.PermanentAllowed, p.InactivityMs = ptr(true), ptr(int64(5000))
 			}))

@@ -192,7 +192,7 @@ func TestMigration_PreservesBehaviour(t *testing.T) {
 			h := newHistory(5000 + seed)
 			h.crowd = seed%3 == 0
 			ends := 1 + h.IntN(6)
-			o := fsm.Options{EndsPerEntry: ends, HashSeed: seed, Self: firstNode}
+			o := fsm.Options{RemovalsPerEntry: ends, HashSeed: seed, Self: firstNode}
 			first, before := newLog(t, o), newModel(ends)
 			applyAndCompare(t, h, first, before, 200)
 			now := first.m.MigrationStatus()
@@ -231,7 +231,7 @@ func TestMigration_PreservesBehaviour(t *testing.T) {
 				SealLast: want.cluster.LastSealKey,
 			}
 			after.index = second.index
-			for n := 0; second.m.Stats().ShellUsers > shellsOf(after); n++ {
+			for n := 0; second.m.Stats().UsersWithoutAccount > shellsOf(after); n++ {
 				if second.apply(); n > len(want.users) {
 					t.Fatal("users without account and session stay")
 				}

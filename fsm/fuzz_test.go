@@ -51,7 +51,7 @@ func FuzzApplyWhileRestoring(f *testing.F) {
 }
 
 func applyAnything(t *testing.T, entries [][]byte, data []byte) {
-	m := fsm.New(fsm.Options{EndsPerEntry: 3, Events: true})
+	m := fsm.New(fsm.Options{RemovalsPerEntry: 3, Events: true})
 	for i, e := range entries {
 		if _, err := m.Apply(uint64(11+i), term, e); err != nil {
 			t.Fatal(err)

@@ -20,7 +20,7 @@ func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Erro
 	if err := s.checkImportAllowed(c); err != nil {
 		return err
 	}
-	in, err := s.decodeClusterConfig(c, s.importDecodeLimits())
+	in, err := s.decodeClusterConfig(c, s.importBounds())
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (m *Machine) CheckImport(c *fsmpb.BeginImport) error {
 	return withReadLock(m, func(s *state) error {
 		err := s.checkImportAllowed(c)
 		if err == nil {
-			_, err = s.decodeClusterConfig(c, s.importDecodeLimits())
+			_, err = s.decodeClusterConfig(c, s.importBounds())
 		}
 		if err != nil {
 			return err
@@ -65,7 +65,7 @@ func (s *state) checkImportAllowed(c *fsmpb.BeginImport) *session.Error {
 		return errImportTargetNotEmpty("users")
 	case s.sessions.n > 0:
 		return errImportTargetNotEmpty("sessions")
-	case s.users.shells > 0: // users without accounts await removal, and their session numbers must not be reused
+	case s.users.withoutAccount > 0: // users without accounts await removal, and their session numbers must not be reused
 		return errImportTargetNotEmpty("users")
 	}
 	return nil
@@ -76,20 +76,20 @@ func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 	limitsBefore, policiesBefore := s.limits, s.policies.stored()
 	s.history++
 	s.migration = migrationState{
-		phase: PhaseRestoring, closeNumber: s.migration.closeNumber, origin: c.Origin, atMS: s.ClockMS,
+		phase: PhaseRestoring, closeID: s.migration.closeID, origin: c.Origin, atMS: s.ClockMS,
 		sealOffset: s.seals.LastID(),
 		sealLast:   s.seals.LastID() + c.LastSealKey,
 	}
 	s.emitMigrationEvent(EventImportBegun)
-	s.clearUsersSessionsAndPolicies()
+	s.clearForImport()
 	s.installClusterConfig(c, in)
 	s.emitImportEvents(policiesBefore, limitsBefore)
 }
 
-// clearUsersSessionsAndPolicies discards all users, sessions and policies at once. Counters continue, so no sequence
-// number or version is reused. Short-lived records, such as idempotency records and throttle counters, expire normally.
-// Running snapshots keep their frozen data.
-func (s *state) clearUsersSessionsAndPolicies() {
+// clearForImport discards all users, sessions and policies at once. Counters continue, so no sequence number or version
+// is reused. Short-lived records, such as idempotency records and throttle counters, expire normally. Running snapshots
+// keep their frozen data.
+func (s *state) clearForImport() {
 	s.effects.emptied = true
 	s.registry.Clear() // first, because tables may read the sessions
 	s.sessions.clear()
@@ -130,24 +130,24 @@ func findPolicyByName(policies []session.Policy, name string) *session.Policy {
 // server, and latency does not matter while the cluster is not serving.
 const MaxImport = 4096
 
-func (s *state) importPolicyRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *session.Error {
+func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *session.Error {
 	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	histories := make(map[*policy][]pastLifetimeLimit, len(c.Policies))
+	histories := make(map[*policy][]pastLifetime, len(c.Policies))
 	fresh := make([]*policy, 0, len(c.Policies)) // a map has no order
 	for _, m := range c.Policies {
-		p, steps, err := s.policies.decodeLifetimeHistory(m, s.importDecodeLimits())
+		p, lifetimes, err := s.policies.decodeRevisions(m, s.importBounds())
 		if _, twice := histories[p]; err == nil && twice {
 			err = session.Invalid("revisions", "names the policy %q twice", p.Name)
 		}
 		if err != nil {
 			return err
 		}
-		histories[p] = steps
+		histories[p] = lifetimes
 		switch {
-		case slices.Equal(p.steps, steps):
-		case len(p.steps) > 0:
+		case slices.Equal(p.pastLifetimes, lifetimes):
+		case len(p.pastLifetimes) > 0:
 			return errImportedRecordConflict("revisions")
 		default:
 			fresh = append(fresh, p)
@@ -157,7 +157,7 @@ func (s *state) importPolicyRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result)
 		return errImportTargetNotEmpty("sessions")
 	}
 	for _, p := range fresh {
-		p.steps = histories[p]
+		p.pastLifetimes = histories[p]
 	}
 	table.SetCount(r, uint64(len(fresh)))
 	return nil
@@ -168,7 +168,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	users, err := s.decodeUsersNotYetImported(c.Users)
+	users, err := s.decodeNewUsers(c.Users)
 	if err != nil {
 		return inImportedRecord("user", err)
 	}
@@ -188,15 +188,15 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	return nil
 }
 
-// decodeUsersNotYetImported validates the records of a command and returns those that the state does not have.
-func (s *state) decodeUsersNotYetImported(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
+// decodeNewUsers validates the records of a command and returns those that the state does not have.
+func (s *state) decodeNewUsers(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
 	if len(records) > MaxImport {
 		return nil, reject.ClusterLimit("users")
 	}
 	e := s.newStoredRecordEncoder()
 	names := map[string]bool{}
 	for _, m := range records {
-		u, err := s.decodeUser(m, s.importDecodeLimits())
+		u, err := s.decodeUser(m, s.importBounds())
 		if err != nil {
 			return nil, err
 		}
@@ -221,7 +221,7 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	sessions, err := s.decodeSessionsNotYetImported(c.Sessions)
+	sessions, err := s.decodeNewSessions(c.Sessions)
 	if err != nil {
 		return inImportedRecord("session", err)
 	}
@@ -229,21 +229,21 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	for _, n := range sessions {
 		slot := s.insertSession(n, s.sessions.lastSeq+1)
 		if !s.isAnonymous(s.sessions.at(slot)) {
-			s.emitSessionEvent(slot, Event{Kind: EventSessionImported, UserAgent: n.agent})
+			s.emitSessionEvent(slot, Event{Kind: EventSessionImported, UserAgent: n.userAgent})
 		}
 	}
 	table.SetCount(r, uint64(len(sessions)))
 	return nil
 }
 
-// decodeSessionsNotYetImported validates the records of a command and returns those that the state does not have.
-func (s *state) decodeSessionsNotYetImported(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
+// decodeNewSessions validates the records of a command and returns those that the state does not have.
+func (s *state) decodeNewSessions(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
 	if len(records) > MaxImport {
 		return nil, reject.ClusterLimit("sessions")
 	}
 	e, batch := s.newStoredRecordEncoder(), newSessionImportBatch()
 	for _, m := range records {
-		n, err := s.decodeSession(m, s.importDecodeLimits())
+		n, err := s.decodeSession(m, s.importBounds())
 		if n.rec.user != 0 && e.user(n.rec.user).isDisabled() { // only snapshots hold revoked sessions
 			err = session.Invalid("user", "is disabled")
 		}
@@ -280,7 +280,7 @@ func (s *state) removeRestoredRevokedSessions() {
 	}
 	for slot, r := range s.sessions.all() {
 		if r.belongsToApplication() && s.applications.IsBanned(r.key, string(s.users.name(r.user))) {
-			s.removeSessionAndReportEnded(slot, CauseRevoked)
+			s.removeAndReport(slot, CauseRevoked)
 		}
 	}
 }
@@ -291,4 +291,17 @@ func inImportedRecord(kind string, err *session.Error) *session.Error {
 		err.Message = "in an imported " + kind + ": " + err.Message
 	}
 	return err
+}
+
+func errImportTargetNotEmpty(what string) *session.Error {
+	return errMigration(what, "the cluster holds other "+what+" than it should. A migration needs an empty cluster, "+
+		"or --drop-target, which deletes what it holds")
+}
+
+// errImportedRecordConflict rejects an imported record that already exists with different content.
+func errImportedRecordConflict(field string) *session.Error {
+	return errMigration(
+		field,
+		"the cluster already has a different version of a record: the source changed while it was read",
+	)
 }

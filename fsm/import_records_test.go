@@ -265,7 +265,7 @@ func TestImportUsers_Validates(t *testing.T) {
 // Orphans are removed gradually, and their session numbers are not reused.
 func TestImport_RemovesOrphans(t *testing.T) {
 	t.Parallel()
-	l := restoringLog(t, fsm.Options{EndsPerEntry: 2})
+	l := restoringLog(t, fsm.Options{RemovalsPerEntry: 2})
 	for i := range 5 {
 		l.must(
 			importUsers(
@@ -277,17 +277,17 @@ func TestImport_RemovesOrphans(t *testing.T) {
 		)
 	}
 	l.must(sessionsOf(importedSessionOfAnn(1)))
-	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 2})
+	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: 2})
 	l.must(finishImport("source", 0, 1))
 	l.must(create(trustedLogin(500, "bare-3")))
 	for _, want := range []int{4, 2, 2} { // ann and bare-3 have sessions
-		if got := l.m.Stats().ShellUsers; got != want {
+		if got := l.m.Stats().UsersWithoutAccount; got != want {
 			t.Errorf("%d users without account, want %d", got, want)
 		}
 		if ms, _ := l.m.NextDeadlineMS(); (ms == l.m.ClockMS()) != (want > 2) {
 			t.Errorf("with %d users without account the next deadline is %d", want, ms)
 		}
-		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 2})
+		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: 2})
 		l.apply()
 	}
 	if n := l.must(create(trustedLogin(501, "new"))).GetSession().Number; n <= 20_004 {

@@ -48,7 +48,7 @@ func TestImport_Abort(t *testing.T) {
 
 	keys, _ := l.m.SealKeys()
 	st := l.m.Stats()
-	if len(keys) != 1 || keys[0].ID != 1 || st.Sessions+st.Users+st.ShellUsers != 0 || st.Policies != 1 ||
+	if len(keys) != 1 || keys[0].ID != 1 || st.Sessions+st.Users+st.UsersWithoutAccount != 0 || st.Policies != 1 ||
 		l.m.Limits().MaxSessions != 0 {
 		t.Errorf("seal keys %v, %+v, limits %+v", keys, st, l.m.Limits())
 	}
@@ -252,7 +252,7 @@ func TestImport_Restart(t *testing.T) {
 	if last != 6 || !slices.Equal(ids, []uint32{1, 4, 6}) {
 		t.Errorf("seal keys %v, last %d: want those of nodes, and the moved one again, with another id", ids, last)
 	}
-	if st := l.m.Stats(); st.Sessions != 0 || st.Users+st.ShellUsers != 0 || st.BlobBytes != 0 {
+	if st := l.m.Stats(); st.Sessions != 0 || st.Users+st.UsersWithoutAccount != 0 || st.BlobBytes != 0 {
 		t.Errorf("left: %+v", st)
 	}
 	l.must(
@@ -283,7 +283,7 @@ func TestImport_Restart(t *testing.T) {
 // With Restart, existing data does not prevent the import, and none of it remains.
 func TestImport_ReplacesOpenCluster(t *testing.T) {
 	t.Parallel()
-	m := restored(t, sample(t), fsm.Options{EndsPerEntry: 1, Events: true})
+	m := restored(t, sample(t), fsm.Options{RemovalsPerEntry: 1, Events: true})
 	l := &log{t: t, m: m, index: m.Index(), clock: m.ClockMS()}
 	if m.MigrationStatus().Phase != fsm.PhaseOpen || m.Stats().Sessions == 0 || m.Stats().PendingPurges == 0 ||
 		m.Stats().GraceSessions == 0 {
@@ -312,7 +312,7 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 		)
 	}
 	st := m.Stats()
-	if st.Sessions+st.Users+st.ShellUsers+st.Addresses+st.PendingPurges+st.RetiredKeys+st.GraceSessions != 0 ||
+	if st.Sessions+st.Users+st.UsersWithoutAccount+st.Addresses+st.PendingPurges+st.RetiredKeys+st.GraceSessions != 0 ||
 		st.BlobBytes != 0 ||
 		st.Policies != 1 {
 		t.Errorf("left: %+v", st)

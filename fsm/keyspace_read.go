@@ -45,8 +45,8 @@ func (m *Machine) IsLogout(c *fsmpb.Transact, tx *fsmpb.Transaction) bool {
 	})
 }
 
-// WalkKeys calls visit for the keys of an application until it returns false, with the guarantees of SCAN. The state
-// is not locked during the calls.
+// WalkKeys calls visit for the keys of an application until it returns false, with the guarantees of SCAN. The state is
+// not locked during the calls.
 func (m *Machine) WalkKeys(application string, visit func(KeyInfo) bool) {
 	for db := range keyspace.Databases {
 		if !m.walkDatabase(application, db, visit) {

@@ -108,7 +108,10 @@ func (k sessionKeys) Timers(ref appdb.SessionRef) appdb.Timers {
 	s := k.s
 	r := s.sessions.at(sessionSlot(ref))
 	return appdb.Timers{
-		ID: r.id, IdleMS: s.timers.idleTimeoutMS(r), InactivityMS: s.timers.inactivityTimeoutMS(r), WindowMS: s.timers.touchWindowMS(r),
+		ID:           r.id,
+		IdleMS:       s.timers.idleTimeoutMS(r),
+		InactivityMS: s.timers.inactivityTimeoutMS(r),
+		WindowMS:     s.timers.touchWindowMS(r),
 	}
 }
 
@@ -130,7 +133,7 @@ func (k sessionKeys) Create(
 	hasUser := owner != app.AnonymousOwner()
 	policyIndex, _ := s.policies.find(app.Settings().Policy)
 	user := s.users.find(owner)
-	s.enforceAppQuotas(app, user, policyIndex, hasUser)
+	s.enforceLimitsForApplication(app, user, policyIndex, hasUser)
 	if user == 0 {
 		user = s.users.add(owner)
 	}
@@ -182,7 +185,7 @@ func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 	}
 	s.sessions.freeValue(r)
 	setFlag(&r.flags, sessionIdleOverride, c.Timer.TTLMS != 0)
-	s.sessions.setOptionalFields(r, optionalSessionFields{
+	s.sessions.setOptionalFields(r, optionalFields{
 		value: s.sessions.putValue(c.Value), group: s.applications.EnsureGroup(c.Location),
 		idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS,
 	})
@@ -191,11 +194,12 @@ func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 func (k sessionKeys) Touch(ref appdb.SessionRef) { k.s.recordTouch(sessionSlot(ref), false) }
 
 func (k sessionKeys) Remove(ref appdb.SessionRef, reason appdb.EndReason) {
-	switch slot := sessionSlot(ref); reason {
+	slot := sessionSlot(ref)
+	switch reason {
 	case appdb.EndReplaced:
-		k.s.removeSessionAndReportEnded(slot, CauseReplaced)
+		k.s.removeAndReport(slot, CauseReplaced)
 	case appdb.EndEvicted:
-		k.s.removeSessionAndReportEnded(slot, CauseEvicted)
+		k.s.removeAndReport(slot, CauseEvicted)
 	default:
 		k.s.removeSession(slot, CauseLogout)
 	}

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -49,13 +48,9 @@ func (s *state) checkMemoryGrowth(bytes int) *session.Error {
 	return nil
 }
 
-// mergeAttributesWithinMemoryBudget is attrs.Blob.Merge for a stored blob.
-func (s *state) mergeAttributesWithinMemoryBudget(
-	old attrs.Blob, changes attrs.Changes, maxBytes int,
-) (attrs.Blob, *session.Error) {
-	blob, err := old.Merge(changes, maxBytes)
-	if err != nil {
-		return nil, err
-	}
-	return blob, s.checkMemoryGrowth(len(blob) - len(old))
+// errOutOfMemory rejects a write beyond the cluster's memory budget.
+func errOutOfMemory() *session.Error {
+	return session.Errorf(session.CodeOutOfMemory,
+		"the cluster's memory budget is exhausted; an admin can revoke sessions, "+
+			"or give the smallest node more memory (limits.memory)")
 }

@@ -2,10 +2,8 @@ package fsm
 
 import (
 	"cmp"
-	"iter"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -51,18 +49,18 @@ type MigrationStatus struct {
 	// highest ID of an imported seal key, after the offset; higher IDs were added by this cluster's nodes
 	SealLast uint32
 	Accounts int
-	Sessions int // stored, including dead ones that ExportSessions omits
+	Sessions int // stored, including ended ones that ExportSessions omits
 }
 
 // migrationState is the replicated state of migrations and restores.
 type migrationState struct {
-	phase       MigrationPhase
-	closeNumber uint64 // number of CloseCluster commands accepted
-	origin      string
-	target      string // in PhaseMigrated
-	atMS        int64
-	sealOffset  uint32
-	sealLast    uint32 // highest ID of an imported seal key; higher IDs were added by this cluster's nodes
+	phase      MigrationPhase
+	closeID    uint64 // number of CloseCluster commands accepted
+	origin     string
+	target     string // in PhaseMigrated
+	atMS       int64
+	sealOffset uint32
+	sealLast   uint32 // highest ID of an imported seal key; higher IDs were added by this cluster's nodes
 }
 
 // MigrationStatus returns a consistent view of the migration state.
@@ -72,7 +70,7 @@ func (m *Machine) MigrationStatus() MigrationStatus {
 
 func (s *state) migrationStatus() MigrationStatus {
 	now := MigrationStatus{
-		Phase: s.migration.phase, CloseNumber: s.migration.closeNumber, Origin: s.migration.origin,
+		Phase: s.migration.phase, CloseNumber: s.migration.closeID, Origin: s.migration.origin,
 		Target: s.migration.target,
 		AtMS:   s.migration.atMS, SealOffset: s.migration.sealOffset, SealLast: s.migration.sealLast,
 		Accounts: s.users.accounts.Len(), Sessions: s.sessions.n,
@@ -95,8 +93,7 @@ func (m *Machine) MigrationPhase() MigrationPhase { return MigrationPhase(m.phas
 // isServing reports whether the cluster is serving. Otherwise only migration commands change it, and nothing expires.
 func (m *migrationState) isServing() bool { return m.phase == PhaseOpen }
 
-// blocks reports whether a command must be rejected because the cluster is not serving, due to a
-// migration or restore.
+// blocks reports whether a command must be rejected because the cluster is not serving, due to a migration or restore.
 func (m *migrationState) blocks(c *fsmpb.Command) bool {
 	if m.isServing() {
 		return false
@@ -130,10 +127,10 @@ func (s *state) checkBelongsToRunningImport(id uint64, origin string) *session.E
 	return nil
 }
 
-// closeClusterForMigration stops the cluster from serving, for a migration, and increments the close number. That
-// number keeps a failed migration from reopening a cluster that another migration has closed since. An already migrated
-// cluster keeps its number, so that the completed migration can be repeated.
-func (s *state) closeClusterForMigration(r *fsmpb.Result) *session.Error {
+// closeCluster stops the cluster from serving, for a migration, and increments the close number. That number keeps a
+// failed migration from reopening a cluster that another migration has closed since. An already migrated cluster keeps
+// its number, so that the completed migration can be repeated.
+func (s *state) closeCluster(r *fsmpb.Result) *session.Error {
 	switch {
 	case s.migration.phase == PhaseRestoring:
 		return errWrongMigrationPhase(PhaseRestoring)
@@ -143,15 +140,14 @@ func (s *state) closeClusterForMigration(r *fsmpb.Result) *session.Error {
 		s.emitMigrationEvent(EventClusterClosed)
 		fallthrough
 	default:
-		s.migration.closeNumber++
+		s.migration.closeID++
 	}
-	r.Payload = &fsmpb.Result_CloseId{CloseId: s.migration.closeNumber}
+	r.Payload = &fsmpb.Result_CloseId{CloseId: s.migration.closeID}
 	return nil
 }
 
-// commitMigration commits a migration. Before it only this cluster may serve the sessions, and after it only the
-// target.
-func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
+// leaveCluster commits a migration. Before it only this cluster may serve the sessions, and after it only the target.
+func (s *state) leaveCluster(c *fsmpb.LeaveCluster) *session.Error {
 	if err := check.LenRange("target", c.Target, 1, MaxOriginBytes); err != nil {
 		return err
 	}
@@ -159,7 +155,7 @@ func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
 	case s.migration.phase == PhaseMigrated && s.migration.target != c.Target:
 		return errWrongMigrationPhase(PhaseMigrated)
 	case s.migration.phase == PhaseMigrated:
-	case s.migration.phase != PhaseClosed || s.migration.closeNumber != c.CloseId:
+	case s.migration.phase != PhaseClosed || s.migration.closeID != c.CloseId:
 		return errClusterReopenedSinceClose()
 	default:
 		s.migration.phase, s.migration.target = PhaseMigrated, c.Target
@@ -168,7 +164,7 @@ func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
 	return nil
 }
 
-func (s *state) reopenClusterToClients(c *fsmpb.OpenCluster) *session.Error {
+func (s *state) openCluster(c *fsmpb.OpenCluster) *session.Error {
 	switch {
 	case s.migration.isServing():
 		return nil
@@ -176,7 +172,7 @@ func (s *state) reopenClusterToClients(c *fsmpb.OpenCluster) *session.Error {
 		return errWrongMigrationPhase(s.migration.phase)
 	case s.migration.phase == PhaseRestoring:
 		s.abortRestore()
-	case c.CloseId != 0 && c.CloseId != s.migration.closeNumber:
+	case c.CloseId != 0 && c.CloseId != s.migration.closeID:
 		return errClusterReopenedSinceClose()
 	}
 	s.resumeServing()
@@ -190,8 +186,8 @@ func (s *state) abortRestore() {
 	s.emitMigrationEvent(EventImportDropped)
 	s.history++
 	s.seals.AbortImport()
-	s.migration = migrationState{phase: PhaseRestoring, closeNumber: s.migration.closeNumber}
-	s.clearUsersSessionsAndPolicies()
+	s.migration = migrationState{phase: PhaseRestoring, closeID: s.migration.closeID}
+	s.clearForImport()
 	s.policies.add(newPolicy(contract.DefaultPolicy(), &s.sessions))
 	s.limits = session.ClusterLimits{OnLimit: session.OnLimitReject}
 	s.emitImportEvents(policiesBefore, limitsBefore)
@@ -202,7 +198,7 @@ func (s *state) resumeServing() {
 	s.migration.phase = PhaseOpen
 	s.migration.atMS = 0
 	s.migration.target = ""
-	s.quota.backlog = true
+	s.evictionBudget.backlog = true
 }
 
 // finishImport completes a restore. Imported users without sessions are then removed gradually, like expired sessions.
@@ -239,7 +235,7 @@ func (s *state) emitMigrationEvent(kind EventKind) {
 
 func (m *migrationState) encode() *fsmpb.MigrationState {
 	return &fsmpb.MigrationState{
-		Phase: uint32(m.phase), CloseId: m.closeNumber, Origin: m.origin, Target: m.target, SinceMs: m.atMS,
+		Phase: uint32(m.phase), CloseId: m.closeID, Origin: m.origin, Target: m.target, SinceMs: m.atMS,
 		SealOffset: m.sealOffset, SealLast: m.sealLast,
 	}
 }
@@ -250,7 +246,7 @@ func (s *state) restoreMigration(m *fsmpb.MigrationState) *session.Error {
 	}
 	phase := MigrationPhase(m.Phase)
 	s.migration = migrationState{
-		phase: phase, closeNumber: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
+		phase: phase, closeID: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
 		sealOffset: m.SealOffset, sealLast: m.SealLast,
 	}
 	wasClosed := phase == PhaseClosed || phase == PhaseMigrated
@@ -269,86 +265,72 @@ func (s *state) restoreMigration(m *fsmpb.MigrationState) *session.Error {
 	)
 }
 
-// The Export methods return the records that the import commands take. The caller owns them. They read without the
-// lock, so no Apply or Restore may run until the iteration ends.
-
-// ExportClusterConfig returns the policies, seal keys, limits and counters as a BeginImport command. The caller must
-// set its Origin and History fields.
-func (m *Machine) ExportClusterConfig() *fsmpb.BeginImport { return m.state.encodeClusterConfig() }
-
-// ExportPolicyRevisions returns the earlier absolute lifetimes of the policies that have any, in the order of their
-// names.
-func (m *Machine) ExportPolicyRevisions() (all []*fsmpb.StoredRevisions) {
-	for _, p := range m.state.policies.sorted() {
-		if len(p.steps) > 0 {
-			all = append(all, p.encodeLifetimeHistory())
-		}
-	}
-	return all
-}
-
-// ExportUsers iterates over all users, with or without an account, in an unspecified order.
-func (m *Machine) ExportUsers() iter.Seq[*fsmpb.StoredUser] {
-	return func(yield func(*fsmpb.StoredUser) bool) {
-		e, scratch := m.state.newStoredRecordEncoder(), &fsmpb.StoredUser{}
-		for slot := userSlot(1); slot < m.state.users.recs.Len; slot++ {
-			if u := e.user(slot); u.serial != 0 && !yield(proto.CloneOf(e.encodeUser(u, scratch))) {
-				return
-			}
-		}
-	}
-}
-
-// ExportedSession is a stored session with the deadlines that its policy gives it.
-type ExportedSession struct {
-	*fsmpb.StoredSession
-	DeadlineMS    int64 // without further use; 0 = never
-	AbsoluteEndMS int64 // 0 = never
-}
-
-// ExportSessions iterates over the active sessions in creation order. A cluster that has stopped serving for a
-// migration exports those that were active at that moment. A cluster that is importing exports all sessions.
-func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
-	return func(yield func(ExportedSession) bool) {
-		s := m.state
-		e, scratch := s.newStoredRecordEncoder(), &fsmpb.StoredSession{}
-		for slot, r := range s.sessions.all() {
-			if !s.isExportable(slot) {
-				continue
-			}
-			ends := s.timers.clientVisibleExpiries(r)
-			if !yield(ExportedSession{
-				proto.CloneOf(e.encodeSession(r, scratch)), zeroIfNeverExpires(ends.earliest()), zeroIfNeverExpires(ends.absolute),
-			}) {
-				return
-			}
-		}
-	}
-}
-
-// isExportable reports whether ExportSessions includes a session.
-func (s *state) isExportable(slot sessionSlot) bool {
-	at := s.ClockMS
-	switch s.migration.phase {
-	case PhaseRestoring:
-		return true
-	case PhaseClosed, PhaseMigrated:
-		at = s.migration.atMS
-	}
-	r := s.sessions.at(slot)
-	u := s.users.at(r.user)
-	if u.isDisabled() || s.users.isBulkRevoked(u, r) || at >= s.timers.deadlineMS(r) {
-		return false
-	}
-	return !r.isDelegated() || s.isExportable(s.sessions.parentOf(r))
-}
-
-// ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal.
-func (m *Machine) ExportTombstones() []*fsmpb.Tombstone {
-	return m.state.applications.ExportTombstones()
-}
-
 // isImportingSealKey reports whether a seal key came with the import that is in progress.
 func (m *migrationState) isImportingSealKey(id uint32) bool {
 	return m.phase == PhaseRestoring && id > m.sealOffset && id <= m.sealLast
+}
+
+// errMigration returns a conflict that prevents a migration or restore.
+func errMigration(field, text string) *session.Error {
+	return &session.Error{Code: session.CodeConflict, Field: field, Message: text}
+}
+
+// errWrongMigrationPhase rejects a migration or restore step that the cluster's current phase does not allow.
+func errWrongMigrationPhase(p MigrationPhase) *session.Error {
+	switch p {
+	case PhaseClosed:
+		return errMigration(p.String(),
+			"the cluster is closed, because its own sessions are being moved. To abort the migration: hydrastore cluster open")
+	case PhaseMigrated:
+		return errMigration(p.String(),
+			"the cluster's own sessions were moved to another one, which serves them. To move them "+
+				"back: hydrastore migrate --drop-target. If that cluster is lost for good: hydrastore cluster open --force")
+	case PhaseRestoring:
+		return errMigration(p.String(), "a migration or restore into the cluster is in progress; it serves when that is "+
+			"done. To abort and leave this cluster empty: hydrastore cluster open --force")
+	}
+	return errMigration(p.String(), "no migration or restore into the cluster is in progress")
+}
+
+func errMigrationSuperseded() *session.Error {
+	return errMigration("history", "another migration or restore has begun since")
+}
+
+func errOtherImportInProgress() *session.Error {
+	return errMigration("origin", "another migration or restore into the cluster is in progress: repeat that one, or abort it with `hydrastore cluster open --force`")
+}
+
+func errAlreadyRestored() *session.Error {
+	return &session.Error{
+		Code: session.CodeExists, Field: "origin",
+		Message: "this was restored here before, and the cluster has served it since",
+	}
+}
+
+func errClusterReopenedSinceClose() *session.Error {
+	return errMigration("closing", "the cluster has since been reopened, or closed by another migration")
+}
+
+// migrationRetryAfter is the retry delay suggested to clients while a migration or restore keeps the cluster from
+// serving. It is longer than the delay suggested during an election.
+const migrationRetryAfter = 10 * time.Second
+
+// UnavailableError returns the error for requests to a cluster that is not serving because of a migration or restore.
+// It may be all that an operator sees, so it states why, since when, and what to do.
+func (m MigrationStatus) UnavailableError() *session.Error {
+	since := time.UnixMilli(m.AtMS).UTC().Format(time.RFC3339)
+	text := "this cluster has been closed since " + since + ": "
+	switch {
+	case m.Phase == PhaseClosed:
+		text += "its sessions are being moved to another cluster. Nothing was changed. Operators: if the migration has stalled, repeat `hydrastore migrate`, or abort it with `hydrastore cluster open`"
+	case m.Phase == PhaseMigrated:
+		text += "its sessions were moved to cluster " + m.Target + ". Nothing was changed. " +
+			"Operators: let applications use that cluster. If it never served, repeat `hydrastore migrate`"
+	case IsRestore(m):
+		text = "a backup has been restored into this cluster since " + since + ", and it does not serve until that is " +
+			"done. Operators: if the restore has stalled, repeat `hydrastore restore`, which restarts it"
+	default:
+		text += "another cluster's sessions are being moved into it. Nothing was changed. Operators: if the migration has stalled, repeat `hydrastore migrate`, which restarts it"
+	}
+	return &session.Error{Code: session.CodeUnavailable, RetryAfter: migrationRetryAfter, Message: text}
 }

@@ -132,7 +132,7 @@ func compareWithModel(t *testing.T, prepare func(*history)) {
 			h := newHistory(seed)
 			prepare(h)
 			ends := 1 + h.IntN(6)
-			l, want := newLog(t, fsm.Options{EndsPerEntry: ends, HashSeed: seed, Self: firstNode}), newModel(ends)
+			l, want := newLog(t, fsm.Options{RemovalsPerEntry: ends, HashSeed: seed, Self: firstNode}), newModel(ends)
 			for range 300 {
 				l.clock += h.advance()
 				h.follow(l.m)
@@ -152,7 +152,7 @@ func compareWithModel(t *testing.T, prepare func(*history)) {
 					compareReads(t, h, l.m, want)
 				}
 				if h.chance(5) {
-					l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: ends, HashSeed: h.Uint64(), Self: firstNode})
+					l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: ends, HashSeed: h.Uint64(), Self: firstNode})
 				}
 			}
 		})
@@ -236,7 +236,7 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		t.Fatalf("%d retired keys, want %d", st.RetiredKeys, retired)
 	}
 	if st.Sessions != len(want.of(want.knows)) || st.PendingPurges != len(want.purges) ||
-		st.Users+st.ShellUsers != len(want.users) ||
+		st.Users+st.UsersWithoutAccount != len(want.users) ||
 		st.IdempotencyRecords != len(want.repeats) ||
 		st.AttemptCounters != len(want.counters) ||
 		st.UsedChallenges != len(want.used) {
@@ -466,7 +466,7 @@ func compareUsers(t *testing.T, got *fsm.Machine, m *model) {
 		u := m.users[name]
 		active := len(m.of(func(s *modelSession) bool { return s.user == u && !s.revoked && m.knows(s) }))
 		r, ok := got.User(name)
-		if !ok || r.Shell == u.stored || r.Disabled != u.disabled || r.PasswordHash != u.password || r.MD5Login != u.md5 ||
+		if !ok || r.NoAccount == u.stored || r.Disabled != u.disabled || r.PasswordHash != u.password || r.MD5Login != u.md5 ||
 			string(r.Verifier) != u.verifier ||
 			r.Version != u.version ||
 			r.Sessions != active ||

@@ -90,7 +90,7 @@ type modelLimit struct {
 	of      func(*modelSession) bool // the stored sessions in its scope
 }
 
-// enforceQuotas admits s under the limits, in place of the replaced and the chosen session, or sets the rejection.
+// enforceLimits admits s under the limits, in place of the replaced and the chosen session, or sets the rejection.
 func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) bool {
 	m.pinned = s.user
 	limits, leaves := m.limitsOf(s), func(o *modelSession) bool { return o == old || o == chosen }

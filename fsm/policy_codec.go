@@ -1,12 +1,9 @@
 package fsm
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -43,11 +40,6 @@ func ReplacePolicyCommand(p session.Policy) *fsmpb.PutPolicy {
 	put := PatchPolicyCommand(p.Name, contract.PolicyAsChange(p))
 	put.Mode = fsmpb.PutPolicy_MODE_PUT
 	return put
-}
-
-// PatchLimitsCommand returns the command that changes the cluster's limits. nil leaves a field unchanged.
-func PatchLimitsCommand(maxSessions *int, onLimit *session.OnLimit) *fsmpb.PutLimits {
-	return &fsmpb.PutLimits{MaxSessions: optionalIntToProto(maxSessions), OnLimit: onLimits.encode(onLimit)}
 }
 
 func optionalDurationToProto(d *time.Duration) *int64 {
@@ -170,81 +162,4 @@ func (s *state) decodePolicies(c *fsmpb.BeginImport) (policies []*policy, err *s
 		return nil, session.Invalid("policies", "the default policy is missing")
 	}
 	return policies, nil
-}
-
-func (p *policy) encodeLifetimeHistory() *fsmpb.StoredRevisions {
-	m := &fsmpb.StoredRevisions{Policy: p.Name}
-	for _, step := range p.steps {
-		m.Lifetimes = append(m.Lifetimes, &fsmpb.StoredLifetime{UntilMs: step.throughMS, LifetimeMs: step.lifetime})
-	}
-	return m
-}
-
-// maxStoredLifetimes bounds the number of earlier absolute lifetimes in a policy's stored record, which may include
-// some that no longer affect any session.
-const maxStoredLifetimes = 4 * maxLifetimeSteps
-
-// decodeLifetimeHistory validates a policy's earlier lifetimes and returns their steps.
-func (ps *policyTable) decodeLifetimeHistory(
-	m *fsmpb.StoredRevisions, b recordDecodeLimits,
-) (*policy, []pastLifetimeLimit, *session.Error) {
-	_, p := ps.find(m.GetPolicy())
-	if p == nil {
-		return nil, nil, session.Invalid("revisions", "there is no policy %q", m.GetPolicy())
-	}
-	if len(m.Lifetimes) > maxStoredLifetimes {
-		return nil, nil, reject.ClusterLimit("revisions")
-	}
-	var history []pastLifetimeLimit
-	for _, l := range m.Lifetimes {
-		switch {
-		case l.UntilMs < 0 || l.LifetimeMs < 0 || l.LifetimeMs > contract.MaxTimeout.Milliseconds():
-			return nil, nil, session.Invalid("revisions", "a lifetime or its end is out of range")
-		case l.UntilMs > b.createdMS:
-			return nil, nil, errFutureTime("until_ms", l.UntilMs, b.createdMS)
-		case l.LifetimeMs > 0:
-			history = append(history, pastLifetimeLimit{throughMS: l.UntilMs, lifetime: l.LifetimeMs})
-		}
-	}
-	steps := effectivePastLifetimeLimits(history, p.lifetime)
-	if len(steps) > maxLifetimeSteps {
-		return nil, nil, reject.ClusterLimit("revisions")
-	}
-	return p, steps, nil
-}
-
-// effectivePastLifetimeLimits reduces a policy's history of absolute lifetimes to the entries that still matter, given
-// that each session gets the shortest lifetime that applies to it.
-func effectivePastLifetimeLimits(history []pastLifetimeLimit, lifetime int64) (steps []pastLifetimeLimit) {
-	slices.SortFunc(history, func(a, b pastLifetimeLimit) int {
-		return cmp.Or(cmp.Compare(b.throughMS, a.throughMS), cmp.Compare(a.lifetime, b.lifetime))
-	})
-	for _, step := range history { // newest first: a limit on later sessions also applies to earlier ones
-		if step.lifetime < lifetime {
-			steps, lifetime = append(steps, step), step.lifetime
-		}
-	}
-	slices.Reverse(steps)
-	return steps
-}
-
-func (t *slidingTimeout) encodeLapse() *fsmpb.Lapse {
-	if t.lapsed == noLapse {
-		return nil
-	}
-	return &fsmpb.Lapse{UntilMs: t.lapsed, SpanMs: t.lapsedSpan}
-}
-
-// restoreLapse restores the cutoff up to which sessions stay expired after a timeout was lengthened; m may be nil. The
-// cutoff must cover only expired sessions, or it would end active ones.
-func (t *slidingTimeout) restoreLapse(m *fsmpb.Lapse, clockMS int64) *session.Error {
-	if m == nil {
-		return nil
-	}
-	t.lapsed, t.lapsedSpan = m.UntilMs, m.SpanMs
-	maxSpan := 2*contract.MaxTimeout + session.PromptPeriod
-	return cmp.Or(
-		check.Range("span_ms", m.SpanMs, 1, maxSpan.Milliseconds()),
-		check.Range("until_ms", m.UntilMs, 0, clockMS-m.SpanMs),
-	)
 }

@@ -33,7 +33,7 @@ func TestPolicy_ShorterTimeoutAppliesAtOnce(t *testing.T) {
 // Sessions that had expired when a timeout was lengthened stay dead, even if not yet removed. The rest live longer.
 func TestPolicy_LongerTimeoutRevivesNothing(t *testing.T) {
 	t.Parallel()
-	l := newLog(t, fsm.Options{EndsPerEntry: 1})
+	l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
 	l.must(putPolicy(timers("default", 2000, 0, 0)))
 	for i := range 6 {
 		l.must(create(trustedLogin(i, "ann")))
@@ -47,7 +47,7 @@ func TestPolicy_LongerTimeoutRevivesNothing(t *testing.T) {
 			l.wantLive(i, false)
 			l.wantCode(touch(i), codeUnauthenticated)
 		}
-		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 1})
+		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: 1})
 	}
 	l.wantLive(10, true)
 	if st := l.m.Stats(); st.Sessions != 1 {

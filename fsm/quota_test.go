@@ -135,7 +135,7 @@ func TestLimits_AreExact(t *testing.T) {
 	for seed := range uint64(40) {
 		h := newHistory(seed)
 		h.crowd = true
-		l := newLog(t, fsm.Options{EndsPerEntry: 1})
+		l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
 		l.must(putPolicy(allowing(timers("default", 10_000, 20_000, 500))))
 		l.must(putPolicy(allowing(timers("short", 2_000, 0, 0))))
 		for step := range 400 {
@@ -332,7 +332,7 @@ func TestLimits_CountPermanent(t *testing.T) {
 			"max_sessions_per_address": func(c *fsmpb.PutPolicy) { c.MaxSessionsPerAddress = ptr(uint32(2)) },
 			"max_sessions":             func(c *fsmpb.PutPolicy) { c.MaxSessions = ptr(uint32(2)) },
 		} {
-			l := newLog(t, fsm.Options{EndsPerEntry: 1})
+			l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
 			policy := allowing(timers("keys", 60_000, 0, 0))
 			limit(policy)
 			policy.OnLimit, policy.PermanentCounted = onLimit, ptr(true)
@@ -342,7 +342,7 @@ func TestLimits_CountPermanent(t *testing.T) {
 				if r := l.do(c); codeOf(r) != session.CodeSessionLimit || fieldOf(r) != field {
 					t.Fatalf("%s, %s, %s: %v", onLimitNames[onLimit], field, step, r)
 				}
-				l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 1})
+				l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: 1})
 			}
 			l.must(login(1, "ann", true))
 			l.must(login(2, "ann", false))

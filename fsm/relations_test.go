@@ -69,7 +69,7 @@ func TestDelegated_EndsWithParent(t *testing.T) {
 // The delegated sessions of an expired parent are invalid, even while its removal is backlogged.
 func TestDelegated_DoesNotOutliveParent(t *testing.T) {
 	t.Parallel()
-	l := newLog(t, fsm.Options{EndsPerEntry: 1})
+	l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
 	l.must(putPolicy(timers("default", 10_000, 0, 0)))
 	l.apply(create(trustedLogin(1, "ann")), create(trustedLogin(2, "bob")), create(trustedLogin(4, "cid")))
 	l.clock += 5000

@@ -137,19 +137,19 @@ func (b *snapshotRestorer) restoreCounters(h *fsmpb.SnapshotHeader) *session.Err
 }
 
 func (b *snapshotRestorer) restorePolicyState(m *fsmpb.PolicyState) *session.Error {
-	p, steps, err := b.policies.decodeLifetimeHistory(m.Revisions, snapshotBounds)
+	p, lifetimes, err := b.policies.decodeRevisions(m.Revisions, snapshotBounds)
 	if err != nil {
 		return err
 	}
 	if err := check.Range("latest_creation_ms", m.LatestCreationMs, 0, snapshotBounds.createdMS); err != nil {
 		return err
 	}
-	p.steps = steps
+	p.pastLifetimes = lifetimes
 	p.latestCreationMS = m.LatestCreationMs
-	if err := p.uses.restoreLapse(m.Idle, b.ClockMS); err != nil {
+	if err := p.idleTimeout.restoreLapse(m.Idle, b.ClockMS); err != nil {
 		return check.Within("idle", err)
 	}
-	return check.Within("inactivity", p.activities.restoreLapse(m.Inactivity, b.ClockMS))
+	return check.Within("inactivity", p.inactivityTimeout.restoreLapse(m.Inactivity, b.ClockMS))
 }
 
 func (b *snapshotRestorer) restoreUser(record []byte) *session.Error {
@@ -210,7 +210,8 @@ func (b *snapshotRestorer) restoreSession(record []byte) *session.Error {
 	r := b.sessions.at(b.insertSession(&n, m.Seq))
 	u := b.users.at(r.user)
 	if b.users.isBulkRevoked(u, r) {
-		return check.That("user", b.users.hasRevokedSessionsToPurge(u), "has revoked the session, but is not queued for a purge")
+		isQueued := b.users.hasRevokedSessionsToPurge(u)
+		return check.That("user", isQueued, "has revoked the session, but is not queued for a purge")
 	}
 	return check.That("user", !u.isDisabled(), "is disabled, but the session is not revoked")
 }

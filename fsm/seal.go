@@ -96,3 +96,12 @@ func (s *state) currentSealedChanges(blob attrs.Blob, changes []*fsmpb.SealedCha
 		return !seal.IsSealed(stored[c.Name]) || !bytes.Equal(stored[c.Name], old[c.Name])
 	}), nil
 }
+
+// errSealKeyGone rejects a value sealed with a retired key.
+func errSealKeyGone(field string) *session.Error {
+	return &session.Error{
+		Code:    session.CodeConflict,
+		Field:   field,
+		Message: "the seal key was retired meanwhile; try again",
+	}
+}

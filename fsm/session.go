@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -31,8 +32,8 @@ type sessionRec struct {
 
 	user       userSlot
 	attributes mem.Ref
-	agent      mem.Ref
-	extras     mem.Ref
+	userAgent  mem.Ref
+	optional   mem.Ref
 	keyHistory mem.Ref // earlier keys
 	policy     uint8
 	flags      uint8
@@ -40,10 +41,35 @@ type sessionRec struct {
 	methods    uint8 // how its user authenticated
 }
 
-// sessionIndexPositions are derived from the records, so they are not part of a snapshot.
-type sessionIndexPositions struct {
+// The bits of sessionRec.flags.
+const (
+	sessionPermanent    = 1 << iota // never expires
+	sessionIdleOverride             // has a per-session idle timeout: see optionalFields
+	// its last recorded use was a tickle, not user activity; see optionalFields
+	sessionTickled
+	sessionAddressBound // bound to its address, regardless of its policy
+	sessionNodeLocal    // served by one node only: see optionalFields
+	// an application's session: its key hash is that of a Redis key name and cannot authenticate; see optionalFields
+	sessionInApplication
+	sessionHasRelations // it has relations: see optionalFields
+	sessionNeedsDevice  // it is bound to a device, or must soon be bound; see optionalFields
+
+	flagsWithOptionalFields = sessionIdleOverride | sessionTickled | sessionNodeLocal | sessionInApplication |
+		sessionHasRelations | sessionNeedsDevice
+)
+
+func (r *sessionRec) isPermanent() bool { return r.flags&sessionPermanent != 0 }
+
+func (r *sessionRec) hasIdleOverride() bool { return r.flags&sessionIdleOverride != 0 }
+
+func (r *sessionRec) isTickled() bool { return r.flags&sessionTickled != 0 }
+
+func (r *sessionRec) belongsToApplication() bool { return r.flags&sessionInApplication != 0 }
+
+// sessionLinks are derived from the records, so they are not part of a snapshot.
+type sessionLinks struct {
 	heapPos [4]uint32 // in idle or overridden, absolute, inactive, recent
-	// indexes of the sessionIndexNode for its user and its address; 0 = that user or address has no other session
+	// indexes of the siblingLinks for its user and its address; 0 = that user or address has no other session
 	siblings [ownerKinds]uint32
 }
 
@@ -53,50 +79,62 @@ type sessionTable struct {
 	arena *mem.Arena
 
 	recs       mem.Pool[sessionSlot, sessionRec]
-	links      mem.Array[sessionSlot, sessionIndexPositions]
-	siblings   mem.Pool[uint32, sessionIndexNode]
+	links      mem.Array[sessionSlot, sessionLinks]
+	siblings   mem.Pool[uint32, siblingLinks]
 	byKey      mem.Table[sessionSlot]
 	byRetired  mem.Table[sessionSlot] // one entry per retired key
 	byID       mem.Table[sessionSlot]
-	byAddress  mem.Table[sessionSlot] // maps a client network to the root of the tree of its sessions
+	byAddress  mem.Table[sessionSlot] // maps a client network to the root of the treap of its sessions
 	order      mem.SeqIndex[sessionSlot]
-	nodes      sessionOwnerNodeTable         // that own sessions
+	nodes      ownerNodeTable                // that own sessions
 	delegated  map[sessionSlot][]sessionSlot // delegated sessions by parent slot, in creation order
 	identities *btree.BTreeG[providerIdentityIndexEntry]
 	graces     *btree.BTreeG[sessionDueTime]
 	// the sessions from identity providers, by their next revalidation and by the expiry of their claims
-	due, unconfirmed *btree.BTreeG[sessionDueTime]
-	lastSeq          uint64
-	n                int
-	live             int // neither permanent nor revoked
-	revoked          int // covered by a bulk revocation, not permanent
-	permanentRevoked int // covered by a bulk revocation, permanent
+	revalidations, claimExpiries *btree.BTreeG[sessionDueTime]
+	lastSeq                      uint64
+	n                            int
+	live                         int // neither permanent nor revoked
+	revoked                      int // covered by a bulk revocation, not permanent
+	permanentRevoked             int // covered by a bulk revocation, permanent
 }
 
 // clear discards all sessions. Sequence numbers continue.
 func (ss *sessionTable) clear() {
 	*ss = sessionTable{
 		env: ss.env, arena: ss.arena, lastSeq: ss.lastSeq, identities: newProviderIdentityIndex(),
-		graces: newDueTimeQueue(), due: newDueTimeQueue(), unconfirmed: newDueTimeQueue(),
+		graces: newDueTimeQueue(), revalidations: newDueTimeQueue(), claimExpiries: newDueTimeQueue(),
 	}
 }
 
 // at returns a record for reading. The pointer is valid until the next call of mutable.
 func (ss *sessionTable) at(slot sessionSlot) *sessionRec { return ss.recs.At(slot) }
 
-// newSession returns a record that is created and used now. It takes the user's next session number.
-func (s *state) newSession(user userSlot, policy uint8) sessionRec {
-	u := s.users.mutable(user)
-	u.lastNumber++
-	return sessionRec{
-		seq: s.sessions.lastSeq + 1, number: u.lastNumber, user: user, policy: policy, attributesVersion: s.index,
-		createdMS: s.policies.at(policy).newSessionCreationMS(s.ClockMS), lastUseMS: s.ClockMS,
+func (ss *sessionTable) mutable(slot sessionSlot) *sessionRec {
+	return ss.recs.Mutable(slot, ss.env.SnapshotGen)
+}
+
+func (ss *sessionTable) idAt(slot sessionSlot) []byte { return ss.at(slot).id[:] }
+
+// all iterates over all stored sessions in the order of their creation. The caller may remove them.
+func (ss *sessionTable) all() iter.Seq2[sessionSlot, *sessionRec] {
+	return func(yield func(sessionSlot, *sessionRec) bool) {
+		for next := uint64(1); ; {
+			seq, slot, ok := ss.order.Get(ss.order.Seek(next))
+			if !ok || !yield(slot, ss.at(slot)) {
+				return
+			}
+			next = seq + 1
+		}
 	}
 }
 
-// sessionTreapForIndex returns the accessor for the per-user or the per-address session trees, as selected by kind.
-func (ss *sessionTable) sessionTreapForIndex(kind int) sessionTreap {
-	return sessionTreap{sessions: ss, kind: kind}
+// older returns the session that was created first; 0 means none.
+func (ss *sessionTable) older(a, b sessionSlot) sessionSlot {
+	if a == 0 || (b != 0 && ss.at(b).seq < ss.at(a).seq) {
+		return b
+	}
+	return a
 }
 
 func (ss *sessionTable) findByKeyHash(h session.KeyHash) sessionSlot {
@@ -113,20 +151,16 @@ func (ss *sessionTable) findByID(id session.ID) sessionSlot {
 	)
 }
 
-// addressTreeRoot returns the root of the tree of an address's client network, or 0 if it has no session.
-func (ss *sessionTable) addressTreeRoot(address [16]byte) sessionSlot {
-	return ss.byAddress.Find(ss.hashClientNetwork(address), func(slot sessionSlot) bool {
-		return sameClientNetwork(ss.at(slot).address, address)
-	})
+func (ss *sessionTable) isKeyOrIDTaken(key *fsmpb.CreateSession) bool {
+	return ss.isKeyTaken(session.KeyHash(key.KeyHash)) || ss.findByID(session.ID(key.Id)) != 0
 }
 
-// findOldestByAddress returns the oldest session of an address's client network, or 0.
-func (ss *sessionTable) findOldestByAddress(address [16]byte) sessionSlot {
-	return ss.sessionTreapForIndex(ofAddress).oldest(ss.addressTreeRoot(address))
-}
-
-func (ss *sessionTable) mutable(slot sessionSlot) *sessionRec {
-	return ss.recs.Mutable(slot, ss.env.SnapshotGen)
+// replaceKey replaces a session's key. The old key becomes unknown.
+func (ss *sessionTable) replaceKey(slot sessionSlot, key session.KeyHash) {
+	rec := ss.mutable(slot)
+	ss.byKey.Remove(ss.env.Hasher.HashRandomBytes(rec.key[:]), slot)
+	rec.key = key
+	ss.byKey.Insert(ss.env.Hasher.HashRandomBytes(key[:]), slot)
 }
 
 // isActive reports whether a stored session is active at the replicated clock. Validity never depends on removal, which
@@ -135,6 +169,16 @@ func (s *state) isActive(slot sessionSlot) bool {
 	r := s.sessions.at(slot)
 	u := s.users.at(r.user)
 	return !u.isDisabled() && !s.users.isBulkRevoked(u, r) && s.ClockMS < s.timers.deadlineMS(r) && s.isParentAlive(r)
+}
+
+// newSession returns a record that is created and used now. It takes the user's next session number.
+func (s *state) newSession(user userSlot, policy uint8) sessionRec {
+	u := s.users.mutable(user)
+	u.lastNumber++
+	return sessionRec{
+		seq: s.sessions.lastSeq + 1, number: u.lastNumber, user: user, policy: policy, attributesVersion: s.index,
+		createdMS: s.policies.at(policy).newSessionCreationMS(s.ClockMS), lastUseMS: s.ClockMS,
+	}
 }
 
 // storeSession inserts and indexes a record with a higher sequence number than all others.
@@ -184,19 +228,39 @@ func (s *state) removeSession(slot sessionSlot, cause SessionEndCause) {
 	s.sessions.dropKeyHistory(slot)
 	s.releaseSealKeys(s.arena.Get(rec.attributes))
 	s.arena.Free(rec.attributes)
-	s.arena.Free(rec.agent)
+	s.arena.Free(rec.userAgent)
 	s.sessions.freeValue(&rec)
-	if rec.flags&sessionRelated != 0 {
-		s.arena.Free(s.sessions.optionalFieldsOf(&rec).related)
+	if rec.flags&sessionHasRelations != 0 {
+		s.arena.Free(s.sessions.optionalFieldsOf(&rec).relations)
 	}
-	s.arena.Free(rec.extras)
-	ss.freeSessionIndexNodes(slot)
-	*s.sessions.mutable(slot), *ss.links.At(slot) = sessionRec{}, sessionIndexPositions{}
+	s.arena.Free(rec.optional)
+	ss.freeSiblingLinks(slot)
+	*s.sessions.mutable(slot), *ss.links.At(slot) = sessionRec{}, sessionLinks{}
 	if ss.recs.Release(slot) {
 		ss.links.FreeChunkContaining(slot)
 	}
 	ss.n--
 	s.users.dropIfUnused(rec.user)
+}
+
+// removeAndReport removes a session as a side effect of a command, and adds it to Applied.Ended.
+func (s *state) removeAndReport(slot sessionSlot, cause SessionEndCause) {
+	deadline := s.timers.deadlineMS(s.sessions.at(slot))
+	s.effects.ended = append(s.effects.ended, s.newEndedSession(slot, deadline, cause))
+	s.removeSession(slot, cause)
+}
+
+// removeEndedSession removes an expired or revoked session ahead of the background removal.
+func (s *state) removeEndedSession(slot sessionSlot) {
+	s.events.withoutActor(func() { s.removeAndReport(slot, s.timers.endCauseOf(s.sessions.at(slot))) })
+}
+
+func (s *state) newEndedSession(slot sessionSlot, deadline int64, cause SessionEndCause) EndedSession {
+	r := s.sessions.at(slot)
+	return EndedSession{
+		ID: r.id, Number: r.number, User: string(s.users.name(r.user)),
+		Cause: cause, DeadlineMS: zeroIfNeverExpires(deadline),
+	}
 }
 
 // adjustSessionCounts adds n (1 or -1) to the counters that limits use.
@@ -217,145 +281,4 @@ func (s *state) adjustSessionCounts(rec *sessionRec, delta int) {
 		s.policies.at(rec.policy).live += delta
 		s.sessions.live += delta
 	}
-}
-
-// replaceKey replaces a session's key. The old key becomes unknown.
-func (ss *sessionTable) replaceKey(slot sessionSlot, key session.KeyHash) {
-	rec := ss.mutable(slot)
-	ss.byKey.Remove(ss.env.Hasher.HashRandomBytes(rec.key[:]), slot)
-	rec.key = key
-	ss.byKey.Insert(ss.env.Hasher.HashRandomBytes(key[:]), slot)
-}
-
-// all iterates over all stored sessions in the order of their creation. The caller may remove them.
-func (ss *sessionTable) all() iter.Seq2[sessionSlot, *sessionRec] {
-	return func(yield func(sessionSlot, *sessionRec) bool) {
-		for next := uint64(1); ; {
-			seq, slot, ok := ss.order.Get(ss.order.Seek(next))
-			if !ok || !yield(slot, ss.at(slot)) {
-				return
-			}
-			next = seq + 1
-		}
-	}
-}
-
-// A node-local session (CreateSession.node_only) is owned by the node that created it. Only that node accepts its key,
-// lists it and includes it in statistics. Otherwise it is a normal session: limits count it, it expires, and revoking
-// its user's sessions at any node revokes it.
-
-// sessionOwnerNodeTable lists the nodes that own sessions. Records refer to them by index, which differs between
-// servers.
-type sessionOwnerNodeTable struct {
-	all     []*sessionOwnerNode
-	indexes map[string]uint32 // by id
-}
-
-type sessionOwnerNode struct {
-	id       string
-	recorded int
-	active   map[userSessionListKey]int // sessions that are not revoked
-}
-
-// userSessionListKey identifies one of a user's two session lists: permanent or non-permanent.
-type userSessionListKey struct {
-	user      userSlot
-	permanent bool
-}
-
-// ensureOwnerNodeIndex returns the index of a node, adding it if needed.
-func (ss *sessionTable) ensureOwnerNodeIndex(id string) uint32 {
-	n := &ss.nodes
-	if index, known := n.indexes[id]; known {
-		return index
-	}
-	if n.indexes == nil {
-		n.indexes = map[string]uint32{}
-	}
-	index := uint32(len(n.all))
-	n.all, n.indexes[id] = append(n.all, &sessionOwnerNode{id: id, active: map[userSessionListKey]int{}}), index
-	return index
-}
-
-// ownerNodeID returns the id of the node that owns a session; "" = every node serves it.
-func (ss *sessionTable) ownerNodeID(r *sessionRec) string {
-	if r.flags&sessionNodeLocal == 0 {
-		return ""
-	}
-	return ss.nodes.all[ss.optionalFieldsOf(r).node].id
-}
-
-// isServedByNode reports whether a node serves a session.
-func (ss *sessionTable) isServedByNode(node string, slot sessionSlot) bool {
-	r := ss.at(slot)
-	return r.flags&sessionNodeLocal == 0 || ss.ownerNodeID(r) == node
-}
-
-// findSessionServedByNode returns the active session with an id if node serves it, or 0.
-func (s *state) findSessionServedByNode(node string, id session.ID) sessionSlot {
-	slot := s.sessions.findByID(id)
-	if slot == 0 || !s.isActive(slot) || !s.sessions.isServedByNode(node, slot) {
-		return 0
-	}
-	return slot
-}
-
-// setOwnerNode makes an active session local to the command's node, or shared if owned is 0.
-func (ss *sessionTable) setOwnerNode(slot sessionSlot, owned uint8) {
-	rec := ss.mutable(slot)
-	ss.adjustNodeCounts(rec, -1, true)
-	x := ss.optionalFieldsOf(rec)
-	rec.flags, x.node = rec.flags&^sessionNodeLocal|owned, 0
-	if owned != 0 {
-		x.node = ss.ensureOwnerNodeIndex(ss.env.Origin)
-	}
-	ss.setOptionalFields(rec, x)
-	ss.adjustNodeCounts(rec, 1, true)
-}
-
-// adjustNodeCounts adds n (1 or -1) to the counts of the node that owns a session.
-func (ss *sessionTable) adjustNodeCounts(rec *sessionRec, delta int, active bool) {
-	if rec.flags&sessionNodeLocal == 0 {
-		return
-	}
-	owner := ss.nodes.all[ss.optionalFieldsOf(rec).node]
-	owner.recorded += delta
-	if !active {
-		return
-	}
-	key := userSessionListKey{rec.user, rec.isPermanent()}
-	owner.active[key] += delta
-	if owner.active[key] == 0 {
-		delete(owner.active, key)
-	}
-}
-
-// subtractUserFromNodeCounts removes a user's permanent or non-permanent sessions from the per-node counts,
-// except survivor (0 = none).
-func (ss *sessionTable) subtractUserFromNodeCounts(user userSlot, permanent bool, survivor sessionSlot) {
-	key := userSessionListKey{user, permanent}
-	for _, n := range ss.nodes.all {
-		delete(n.active, key)
-	}
-	if survivor == 0 {
-		return
-	}
-	if r := ss.at(survivor); r.flags&sessionNodeLocal != 0 {
-		ss.nodes.all[ss.optionalFieldsOf(r).node].active[key] = 1
-	}
-}
-
-// countOnOtherNodes counts a user's active sessions that other nodes own. For user 0 it counts all their stored
-// sessions.
-func (ss *sessionTable) countOnOtherNodes(node string, user userSlot) (count int) {
-	for _, n := range ss.nodes.all {
-		switch {
-		case n.id == node:
-		case user == 0:
-			count += n.recorded
-		default:
-			count += n.active[userSessionListKey{user, false}] + n.active[userSessionListKey{user, true}]
-		}
-	}
-	return count
 }

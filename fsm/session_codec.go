@@ -17,22 +17,23 @@ import (
 
 // encodeSession overwrites m, so that a snapshot can use one message for all sessions.
 func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.StoredSession {
-	x := parseOptionalSessionFields(e.blob(r.extras))
-	related, history := decodeRelations(e.blob(x.related)), decodeKeyHistory(e.blob(r.keyHistory))
+	x := parseOptionalFields(e.blob(r.optional))
+	relations, history := decodeRelations(e.blob(x.relations)), decodeKeyHistory(e.blob(r.keyHistory))
 	*m = fsmpb.StoredSession{
 		KeyHash: r.key[:], Id: r.id[:], User: e.userName(r.user), Policy: e.policies[r.policy], Number: r.number,
 		CreatedMs: r.createdMS, LastUseMs: r.lastUseMS, LastActivityMs: r.lastActivity(x),
 		AuthMs:    cmp.Or(history.authMS, r.createdMS),
 		Permanent: r.isPermanent(), BindAddress: r.flags&sessionAddressBound != 0,
 		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.authMethods()], Confined: r.methods&confinedToPolicy != 0,
-		Address: bytesOrNil(r.address), UserAgent: string(e.blob(r.agent)),
+		Address: bytesOrNil(r.address), UserAgent: string(e.blob(r.userAgent)),
 		Attributes: attrs.Blob(e.blob(r.attributes)).Proto(), AttributesVersion: r.attributesVersion,
-		Audience: string(related.audience), Label: related.label, Parent: bytesOrNil(related.parent),
-		SubjectHash: bytesOrNil(related.subject), SidHash: bytesOrNil(related.sid),
-		Claims: related.claims.toProto(),
+		Audience: string(relations.audience), Label: relations.label, Parent: bytesOrNil(relations.parent),
+		SubjectHash: bytesOrNil(relations.subject), SidHash: bytesOrNil(relations.sid),
+		Claims: relations.claims.toProto(),
 	}
 	if r.isFromProvider() {
-		m.Provider = &fsmpb.ProviderSession{RefreshToken: e.blob(related.claims.refreshToken), DueMs: related.claims.dueMS}
+		claims := relations.claims
+		m.Provider = &fsmpb.ProviderSession{RefreshToken: e.blob(claims.refreshToken), DueMs: claims.dueMS}
 	}
 	if r.hasIdleOverride() {
 		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS
@@ -67,20 +68,20 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 
 // decodedSession is a valid stored session that is not inserted yet.
 type decodedSession struct {
-	rec         sessionRec            // without the sequence number and references
-	extras      optionalSessionFields // without references
-	related     sessionRelations
-	provider    *fsmpb.ProviderSession // nil = none
-	history     keyHistory
-	agent, node string
-	attributes  []byte
-	deviceKeys  []byte
-	location    appdb.Location // of an application's session
-	value       []byte
+	rec             sessionRec     // without the sequence number and references
+	optional        optionalFields // without references
+	relations       sessionRelations
+	provider        *fsmpb.ProviderSession // nil = none
+	history         keyHistory
+	userAgent, node string
+	attributes      []byte
+	deviceKeys      []byte
+	location        appdb.Location // of an application's session
+	value           []byte
 }
 
 // decodeSession validates a session by itself. sessionImportBatch.check validates it against other sessions.
-func (s *state) decodeSession(m *fsmpb.StoredSession, b recordDecodeLimits) (n decodedSession, err *session.Error) {
+func (s *state) decodeSession(m *fsmpb.StoredSession, b recordBounds) (n decodedSession, err *session.Error) {
 	if err := n.decodeIdentifiers(s, m, b); err != nil {
 		return n, err
 	}
@@ -93,13 +94,13 @@ func (s *state) decodeSession(m *fsmpb.StoredSession, b recordDecodeLimits) (n d
 	if err := n.decodeKeyHistory(m, s.ClockMS); err != nil {
 		return n, err
 	}
-	if n.attributes, err = s.buildInitialAttributeBlob(nil, m.Attributes, contract.MaxAttributesBytes); err != nil {
+	if n.attributes, err = s.initialAttributes(nil, m.Attributes, contract.MaxAttributesBytes); err != nil {
 		return n, withField("attributes", err)
 	}
 	if len(m.UserAgent) > contract.MaxUserAgentBytes {
 		return n, reject.ClusterLimit("user_agent")
 	}
-	n.agent = m.UserAgent
+	n.userAgent = m.UserAgent
 	if err := n.decodeOwnerNode(m); err != nil {
 		return n, err
 	}
@@ -114,7 +115,7 @@ func (s *state) decodeSession(m *fsmpb.StoredSession, b recordDecodeLimits) (n d
 }
 
 // decodeIdentifiers decodes the fields that identify a stored session, its user and its policy.
-func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b recordDecodeLimits) *session.Error {
+func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b recordBounds) *session.Error {
 	if err := cmp.Or(check.KeyHash("key_hash", m.KeyHash), check.SessionID("id", m.Id)); err != nil {
 		return err
 	}
@@ -152,7 +153,7 @@ func (n *decodedSession) decodeRights(m *fsmpb.StoredSession) *session.Error {
 	)
 }
 
-func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clockMS int64, b recordDecodeLimits) *session.Error {
+func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clockMS int64, b recordBounds) *session.Error {
 	idleMS := m.GetIdleMs()
 	idleErr := check.Range("idle_ms", idleMS, 0, contract.MaxTimeout.Milliseconds())
 	if m.Value == nil { // the TTL of a session key has no minimum
@@ -174,13 +175,13 @@ func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clockMS int64, b r
 		return err
 	}
 	rec.createdMS, rec.lastUseMS = m.CreatedMs, m.LastUseMs
-	n.extras.idleMS, n.extras.windowMS = idleMS, m.WindowMs
+	n.optional.idleMS, n.optional.windowMS = idleMS, m.WindowMs
 	setFlag(&rec.flags, sessionPermanent, m.Permanent)
 	setFlag(&rec.flags, sessionAddressBound, m.BindAddress)
 	setFlag(&rec.flags, sessionIdleOverride, m.IdleMs != nil)
 	if isTickled {
 		rec.flags |= sessionTickled
-		n.extras.activityMS = m.LastActivityMs
+		n.optional.activityMS = m.LastActivityMs
 	}
 	return nil
 }
@@ -231,7 +232,7 @@ func (n *decodedSession) decodeOwnerNode(m *fsmpb.StoredSession) *session.Error 
 }
 
 func (n *decodedSession) decodeRelations(m *fsmpb.StoredSession) *session.Error {
-	related, relationsErr := parseRelations(m)
+	relations, relationsErr := parseRelations(m)
 	claims, claimsErr := parseClaims(m.Claims)
 	hasProvider := m.Provider != nil
 	err := cmp.Or(
@@ -247,10 +248,10 @@ func (n *decodedSession) decodeRelations(m *fsmpb.StoredSession) *session.Error 
 	if err != nil {
 		return err
 	}
-	copy(related.parent[:], m.Parent)
-	related.claims = claims
-	n.related, n.provider = related, m.Provider
-	setFlag(&n.rec.flags, sessionRelated, related != sessionRelations{})
+	copy(relations.parent[:], m.Parent)
+	relations.claims = claims
+	n.relations, n.provider = relations, m.Provider
+	setFlag(&n.rec.flags, sessionHasRelations, relations != sessionRelations{})
 	return nil
 }
 
@@ -286,7 +287,7 @@ func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clockMS int64) *ses
 		return session.Invalid("device", "%s %s", err.Field, err.Message)
 	}
 	n.deviceKeys = slices.Concat(d.Secret, d.PublicKey)
-	n.extras.device = deviceBindingFields{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
+	n.optional.device = deviceFields{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
 	n.rec.flags |= sessionNeedsDevice
 	return nil
 }
@@ -306,118 +307,15 @@ func checkStoredDevice(d *fsmpb.StoredDevice, clockMS int64) *session.Error {
 	)
 }
 
-// sessionImportBatch holds the sessions that an import command has validated and will insert together. Loading a
-// snapshot inserts each session immediately, so there the batch stays empty.
-type sessionImportBatch struct {
-	sessions  []*decodedSession
-	byID      map[session.ID]*sessionRec
-	keys      map[session.KeyHash]bool // including retired ones
-	numbers   map[userSlot]uint64      // the highest of each user
-	delegated map[session.ID]int       // the number of delegated sessions of each parent
-}
-
-func newSessionImportBatch() *sessionImportBatch {
-	return &sessionImportBatch{
-		byID: map[session.ID]*sessionRec{}, keys: map[session.KeyHash]bool{}, numbers: map[userSlot]uint64{},
-		delegated: map[session.ID]int{},
-	}
-}
-
-func (b *sessionImportBatch) add(n *decodedSession) {
-	b.sessions = append(b.sessions, n)
-	b.byID[n.rec.id] = &n.rec
-	b.keys[n.rec.key] = true
-	b.numbers[n.rec.user] = n.rec.number
-	b.delegated[n.related.parent]++
-	for _, k := range n.history.retired {
-		b.keys[k.hash] = true
-	}
-}
-
-// check validates a session against those in the state and in the batch. The state must not have its id.
-func (b *sessionImportBatch) check(s *state, n *decodedSession) *session.Error {
-	switch {
-	case b.byID[n.rec.id] != nil:
-		return session.Invalid("id", "occurs twice")
-	case n.rec.number <= max(b.numbers[n.rec.user], s.highestSessionNumberOfUser(n.rec.user)):
-		return session.Invalid("number", "is not above those of the user's earlier sessions")
-	case s.sessions.n+len(b.sessions) >= maxSessions:
-		return reject.ClusterLimit("sessions")
-	}
-	if err := b.checkParent(s, n); err != nil {
-		return err
-	}
-	for i := range len(n.history.retired) + 1 {
-		key := n.rec.key
-		if i < len(n.history.retired) {
-			key = n.history.retired[i].hash
-		}
-		first := n.history.find(key)
-		isRepeatedInHistory := first >= 0 && first < i
-		if b.keys[key] || isRepeatedInHistory {
-			return session.Invalid("key_hash", "occurs twice")
-		}
-		if s.sessions.isKeyTaken(key) {
-			return errImportedRecordConflict("key_hash")
-		}
-	}
-	return nil
-}
-
-// checkParent checks that a delegated session is one that its parent can have created.
-func (b *sessionImportBatch) checkParent(s *state, n *decodedSession) *session.Error {
-	r, id := &n.rec, n.related.parent
-	if id.IsZero() == r.isDelegated() {
-		return session.Invalid("parent", "must be set exactly with the method delegation")
-	}
-	if !r.isDelegated() {
-		return nil
-	}
-	parent, siblings := b.byID[id], b.delegated[id]
-	if slot := s.sessions.findByID(id); slot != 0 {
-		parent = s.sessions.at(slot)
-		siblings += len(s.sessions.delegated[slot])
-	}
-	var reason string
-	switch {
-	case parent == nil:
-		reason = "does not precede its delegated session"
-	case parent.isDelegated() || parent.belongsToApplication():
-		reason = "is a delegated session or a session key"
-	case siblings >= contract.MaxDelegatedSessions:
-		reason = "has too many delegated sessions"
-	case parent.user != r.user || parent.policy != r.policy || parent.isPermanent() != r.isPermanent():
-		reason = "differs in its user, policy or permanence"
-	case r.hasIdleOverride() == r.isPermanent() || r.lastUseWasKeepAlive():
-		reason = "is set, but the session does not have the timers of a delegated one"
-	case n.related.label == "" && n.related.audience == "":
-		reason = "is set, but the session has neither a label nor a site"
-	case n.related.subject != contract.ProviderIdentityHash{}:
-		reason = "is set, but the session has its own identity at a provider"
-	}
-	return check.That("parent", reason == "", reason)
-}
-
-// highestSessionNumberOfUser returns the highest number of a user's stored sessions.
-func (s *state) highestSessionNumberOfUser(user userSlot) (highest uint64) {
-	for _, head := range s.users.links.At(user).heads {
-		if head != 0 {
-			newest := s.sessions.prevInCircularList(head, ofUser)
-			highest = max(highest, s.sessions.at(newest).number)
-		}
-	}
-	return highest
-}
-
 // insertSession stores a valid session under a sequence number that is greater than all before.
 func (s *state) insertSession(n *decodedSession, seq uint64) (slot sessionSlot) {
-	rec, x := n.rec, n.extras
+	rec, x := n.rec, n.optional
 	rec.seq = seq
-	rec.agent = s.arena.Put([]byte(n.agent))
+	rec.userAgent = s.arena.Put([]byte(n.userAgent))
 	rec.attributes = s.arena.Put(n.attributes)
 	rec.keyHistory = s.arena.Put(n.history.encode())
-	n.related.claims = s.sessions.withProviderSession(n.related.claims, n.provider)
-	x.related = s.arena.Put(n.related.encode())
+	n.relations.claims = s.sessions.withProviderSession(n.relations.claims, n.provider)
+	x.relations = s.arena.Put(n.relations.encode())
 	x.device.keys = s.arena.Put(n.deviceKeys)
 	if rec.belongsToApplication() {
 		x.value = s.sessions.putValue(n.value)

@@ -490,7 +490,7 @@ func TestRotate_FreesHistoryWithSession(t *testing.T) {
 		}
 	}
 	if st := l.m.Stats(); st.Sessions != 0 || st.RetiredKeys != 0 || st.GraceSessions != 0 || st.BlobBytes != 0 ||
-		st.ShellUsers != 0 {
+		st.UsersWithoutAccount != 0 {
 		t.Fatalf("left: %+v", st)
 	}
 }

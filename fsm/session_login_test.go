@@ -79,7 +79,7 @@ func TestSession_UseKeepsAbsoluteExpiry(t *testing.T) {
 // A session is invalid from the entry whose clock passes its deadline, even if it is removed later.
 func TestSession_InvalidBeforeRemoval(t *testing.T) {
 	t.Parallel()
-	l := newLog(t, fsm.Options{EndsPerEntry: 2})
+	l := newLog(t, fsm.Options{RemovalsPerEntry: 2})
 	l.must(putPolicy(timers("default", 2000, 0, 0)))
 	for i := range 7 {
 		l.must(create(trustedLogin(i, "ann")))
@@ -123,7 +123,7 @@ func TestSession_IsNeverRevived(t *testing.T) {
 	for name, end := range ends {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLog(t, fsm.Options{EndsPerEntry: 1})
+			l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
 			l.must(putUser(account("ann", "old")))
 			first := trustedLogin(1, "ann")
 			first.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(51))}

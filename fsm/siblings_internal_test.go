@@ -29,7 +29,7 @@ func newTreeFixture(t *testing.T, seed uint64, priorities uint32) *treeFixture {
 	g := &treeFixture{
 		t:      t,
 		random: rand.New(rand.NewPCG(seed, 77)),
-		tree:   sessionTreap{sessions: &sessionTable{}, kind: int(seed % ownerKinds)},
+		tree:   sessionTreap{sessions: &sessionTable{}, kind: ownerKind(seed) % ownerKinds},
 	}
 	for range 60 {
 		slot := g.tree.sessions.recs.Grow(0)
@@ -219,22 +219,22 @@ func trap(m *Machine, user string, first int) {
 	s := m.state
 	links := s.users.links.At(s.users.find(user))
 	edge := map[sessionSlot]bool{}
-	for n := *links.treeRoot(false); n != 0; n = s.sessions.sessionTreapForIndex(ofUser).mutableNode(n).left {
+	for n := *links.treapRoot(false); n != 0; n = s.sessions.treap(ofUser).mutableNode(n).left {
 		edge[n] = true
 	}
-	for n := *links.treeRoot(false); n != 0; n = s.sessions.sessionTreapForIndex(ofUser).mutableNode(n).right {
+	for n := *links.treapRoot(false); n != 0; n = s.sessions.treap(ofUser).mutableNode(n).right {
 		edge[n] = true
 	}
 	for n := sessionSlot(1); n < s.sessions.recs.Len; n++ {
-		if k := s.sessions.sessionTreapForIndex(ofUser).mutableNode(n); !edge[n] {
+		if k := s.sessions.treap(ofUser).mutableNode(n); !edge[n] {
 			k.left, k.right = invalidSlot, invalidSlot
 		}
 	}
-	at := *links.circularListHead(false)
+	at := *links.ringHead(false)
 	for range first {
-		at = s.sessions.nextInCircularList(at, ofUser)
+		at = s.sessions.nextInRing(at, ofUser)
 	}
-	s.sessions.ensureSessionIndexNode(at, ofUser).next = invalidSlot
+	s.sessions.ensureSiblingLinks(at, ofUser).next = invalidSlot
 }
 
 // touched counts the chunks of session records that were written since a snapshot began.
@@ -245,7 +245,7 @@ func touched(m *Machine) int {
 // The revoking entry reads few sessions and writes none. Each later entry reads only those it removes.
 func TestRevokeUser_DoesBoundedWork(t *testing.T) {
 	t.Parallel()
-	const sessions, scanned = 20_000, 3 * DefaultEndsPerEntry
+	const sessions, scanned = 20_000, 3 * DefaultRemovalsPerEntry
 	by := &fsmpb.Caller{System: true}
 	disabled, password := true, "another hash"
 	for name, command := range map[string]*fsmpb.Command{
@@ -269,11 +269,11 @@ func TestRevokeUser_DoesBoundedWork(t *testing.T) {
 				t.Errorf("%d are dead and %d live, of %d", m.state.sessions.revoked, m.state.sessions.live, sessions)
 			}
 			for entry := 1; entry <= 2; entry++ {
-				if applied := do(t, m); len(applied.Ended) != DefaultEndsPerEntry || touched(m) > entry*DefaultEndsPerEntry {
+				if applied := do(t, m); len(applied.Ended) != DefaultRemovalsPerEntry || touched(m) > entry*DefaultRemovalsPerEntry {
 					t.Errorf("entry %d ended %d and wrote to %d chunks", entry, len(applied.Ended), touched(m))
 				}
 			}
-			if n := m.Stats().Sessions; n != sessions-2*DefaultEndsPerEntry {
+			if n := m.Stats().Sessions; n != sessions-2*DefaultRemovalsPerEntry {
 				t.Errorf("%d are left", n)
 			}
 		})

@@ -63,9 +63,9 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	}
 	for _, p := range s.policies.sorted() {
 		h.PolicyStates = append(h.PolicyStates, &fsmpb.PolicyState{
-			Revisions:        p.encodeLifetimeHistory(),
-			Idle:             p.uses.encodeLapse(),
-			Inactivity:       p.activities.encodeLapse(),
+			Revisions:        p.encodeRevisions(),
+			Idle:             p.idleTimeout.encodeLapse(),
+			Inactivity:       p.inactivityTimeout.encodeLapse(),
 			LatestCreationMs: p.latestCreationMS,
 		})
 	}
@@ -93,7 +93,8 @@ func (s *Snapshot) SessionCount() int { return s.sessionCount }
 
 // Keys iterates over the plain keys of all applications, in the records that ImportKeys takes. The caller owns them.
 func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
-	keys := s.sections[slices.IndexFunc(s.sections, func(section table.Section) bool { return section.Kind == block.Keys })]
+	hasKeys := func(section table.Section) bool { return section.Kind == block.Keys }
+	keys := s.sections[slices.IndexFunc(s.sections, hasKeys)]
 	return func(yield func(*fsmpb.StoredKey) bool) {
 		for record := range keys.Records {
 			if !yield(record.(*fsmpb.StoredKey)) {
@@ -126,7 +127,7 @@ func (s *Snapshot) userSection() table.Section {
 	return table.Section{Kind: block.Users, Records: func(yield func(block.Record) bool) {
 		m, stored := &fsmpb.SnapshotUser{}, &fsmpb.StoredUser{}
 		for u := range s.users.Sorted(func(u *userRec) uint64 { return u.serial }) {
-			c := parseRevocations(s.encoder.blob(u.revoked))
+			c := parseRevocations(s.encoder.blob(u.revocations))
 			*m = fsmpb.SnapshotUser{
 				User: s.encoder.encodeUser(u, stored), Serial: u.serial, CreatedMs: u.createdMS, PurgeTurn: c.purgeTurn,
 				NotBefore: c.sessions.notBefore, Exempt: c.sessions.exempt,
@@ -174,16 +175,16 @@ func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint
 // application session, which has no events.
 func (s *Snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
 	u := s.users.At(r.user)
-	revocation := parseRevocations(s.encoder.blob(u.revoked)).forSessionList(r.isPermanent())
+	revocation := parseRevocations(s.encoder.blob(u.revocations)).forSessionList(r.isPermanent())
 	if u.isDisabled() || revocation.covers(r.seq) {
 		return e, false
 	}
 	e = Event{
 		User: string(s.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: parseAddress(r.address[:]),
-		UserAgent: string(s.encoder.blob(r.agent)), Permanent: r.isPermanent(), Policy: s.encoder.policies[r.policy],
+		UserAgent: string(s.encoder.blob(r.userAgent)), Permanent: r.isPermanent(), Policy: s.encoder.policies[r.policy],
 	}
 	if r.belongsToApplication() {
-		e.Application = s.encoder.groups.Location(parseOptionalSessionFields(s.encoder.blob(r.extras)).group).Application
+		e.Application = s.encoder.groups.Location(parseOptionalFields(s.encoder.blob(r.optional)).group).Application
 	}
 	return e, e.Application == "" || e.User != e.Application+username.RealmSeparator
 }

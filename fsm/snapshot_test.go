@@ -26,7 +26,7 @@ import (
 // Snapshots written during later applies and concurrent reads have the same bytes as if the state had been idle.
 func TestSnapshot_IsolatedFromConcurrentEntries(t *testing.T) {
 	t.Parallel()
-	l, h := newLog(t, fsm.Options{EndsPerEntry: 3}), newHistory(11)
+	l, h := newLog(t, fsm.Options{RemovalsPerEntry: 3}), newHistory(11)
 	stop := make(chan struct{})
 	var readers, writers sync.WaitGroup
 	readers.Add(1)
@@ -92,8 +92,8 @@ func readSomething(m *fsm.Machine, h *history) {
 // sample returns a snapshot of a random history, plus one record of each kind.
 func sample(t testing.TB) []byte {
 	t.Helper()
-	l, h := newLog(t, fsm.Options{EndsPerEntry: 1, Self: firstNode}), newHistory(1)
-	for st := l.m.Stats(); st.Sessions <= 10 || st.Users <= 2 || st.ShellUsers == 0 || st.Policies <= 2; st = l.m.Stats() {
+	l, h := newLog(t, fsm.Options{RemovalsPerEntry: 1, Self: firstNode}), newHistory(1)
+	for st := l.m.Stats(); st.Sessions <= 10 || st.Users <= 2 || st.UsersWithoutAccount == 0 || st.Policies <= 2; st = l.m.Stats() {
 		if l.index > 50_000 {
 			t.Fatal("the history never came to a state with users, sessions and policies in it")
 		}
@@ -268,7 +268,7 @@ func TestSnapshot_ReleaseFreesMemory(t *testing.T) {
 	for i := range 300 {
 		l.must(revokeKey(i))
 	}
-	if st := l.m.Stats(); st.Sessions != 0 || st.ShellUsers != 0 || st.BlobBytes != 0 {
+	if st := l.m.Stats(); st.Sessions != 0 || st.UsersWithoutAccount != 0 || st.BlobBytes != 0 {
 		t.Fatalf("left: %+v", st)
 	}
 	restoredOld := fsm.New(fsm.Options{})

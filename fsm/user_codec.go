@@ -19,7 +19,7 @@ func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb
 	*m = fsmpb.StoredUser{
 		Name: string(e.blob(u.name)), LastNumber: u.lastNumber,
 		Preferences:   attrs.Blob(e.blob(u.preferences)).Proto(),
-		SecondFactors: decodeSecondFactors(e.blob(u.factors)),
+		SecondFactors: decodeSecondFactors(e.blob(u.secondFactors)),
 	}
 	if !u.hasAccount() {
 		return m
@@ -47,12 +47,12 @@ type decodedUser struct {
 	rec                      userRec // without the serial and references
 	name, password, verifier string
 	policies, preferences    []byte
-	factors, sites           []byte
+	secondFactors, sites     []byte
 	info                     encodedUserInfo
 	application              *AppSettings // may be nil
 }
 
-func (s *state) decodeUser(m *fsmpb.StoredUser, b recordDecodeLimits) (u decodedUser, err *session.Error) {
+func (s *state) decodeUser(m *fsmpb.StoredUser, b recordBounds) (u decodedUser, err *session.Error) {
 	isSealed := func(a *fsmpb.Attribute) bool { return !seal.IsPlaintext(a.Value) }
 	err = cmp.Or(
 		check.UserName("user", m.Name),
@@ -63,14 +63,14 @@ func (s *state) decodeUser(m *fsmpb.StoredUser, b recordDecodeLimits) (u decoded
 		return u, err
 	}
 	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.ClockMS, roles: roleUser}}
-	if u.preferences, err = s.buildInitialAttributeBlob(nil, m.Preferences, contract.MaxAttributesBytes); err != nil {
+	if u.preferences, err = s.initialAttributes(nil, m.Preferences, contract.MaxAttributesBytes); err != nil {
 		return u, withField("preferences", err)
 	}
 	if f := m.SecondFactors; f != nil {
 		if err := cmp.Or(check.Range("version", f.Version, 1, s.version), s.checkSecondFactors(f)); err != nil {
 			return u, session.Invalid("second_factors", "%s: %s", err.Field, err.Message)
 		}
-		u.factors = encodeSecondFactors(f)
+		u.secondFactors = encodeSecondFactors(f)
 	}
 	if m.Account != nil {
 		err = u.decodeAccount(s, m.Account)
@@ -99,9 +99,9 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) *session.E
 	u.rec.roles = roles
 	u.rec.createdMS = m.CreatedMs
 	u.rec.version = m.Version
-	u.rec.flags = userStored
+	u.rec.flags = userHasAccount
 	setFlag(&u.rec.flags, userDisabled, m.Disabled)
-	setFlag(&u.rec.flags, userMD5, m.Md5Login)
+	setFlag(&u.rec.flags, userMD5Login, m.Md5Login)
 	if m.Application == nil {
 		return nil
 	}
@@ -172,7 +172,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) userSlot {
 	s.users.setPreferences(&rec, u.preferences)
 	s.users.setVerifier(&rec, []byte(u.verifier))
 	s.users.setAccountInfo(&rec, u.info)
-	s.users.setSecondFactors(&rec, u.factors)
+	s.users.setSecondFactors(&rec, u.secondFactors)
 	slot := s.users.store(rec, []byte(u.name))
 	if u.application != nil {
 		s.addApplication(slot, u.application)

@@ -342,7 +342,7 @@ func TestVersions_UniqueWithinEntry(t *testing.T) {
 // Revoking a user's sessions takes constant time. Their removal follows in steps.
 func TestRevokeUser_RemovesInSteps(t *testing.T) {
 	t.Parallel()
-	l := newLog(t, fsm.Options{EndsPerEntry: 10})
+	l := newLog(t, fsm.Options{RemovalsPerEntry: 10})
 	for i := range 95 {
 		l.must(create(trustedLogin(i, []string{"ann", "bob"}[i%2])))
 	}
@@ -383,7 +383,7 @@ func TestListUsers_SortedByName(t *testing.T) {
 	if len(page) != 3 || page[0].Name != "u11" || page[2].Name != "u13" {
 		t.Fatalf("got %+v", page)
 	}
-	if st := l.m.Stats(); st.Users != 50 || st.ShellUsers != 50 || len(l.m.ListUsers("", 1000)) != 50 {
+	if st := l.m.Stats(); st.Users != 50 || st.UsersWithoutAccount != 50 || len(l.m.ListUsers("", 1000)) != 50 {
 		t.Fatalf("got %+v", st)
 	}
 }

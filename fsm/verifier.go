@@ -42,7 +42,7 @@ func (us *userTable) hasUnusableVerifier(slot userSlot, c *userChange) bool {
 // removed the old verifier.
 func (us *userTable) changeMD5Login(u *userRec, c userChange) {
 	if c.md5Login != nil {
-		setFlag(&u.flags, userMD5, *c.md5Login)
+		setFlag(&u.flags, userMD5Login, *c.md5Login)
 	}
 	switch {
 	case !u.allowsMD5Login():

@@ -33,7 +33,7 @@ func reasonsRestoreRegrantsAccess(restored fsm.UserRecord, current *fsm.Machine)
 	switch {
 	case restored.Disabled:
 		return nil
-	case !exists || now.Shell:
+	case !exists || now.NoAccount:
 		return []string{session.RegainRecreated}
 	case now.Disabled:
 		reasons = append(reasons, session.RegainEnabled)

@@ -74,14 +74,17 @@ func (c *Importer) SealKeys() []fsm.SealKey {
 // counter: see fsm.Machine.RestoreGeneration.
 func (c *Importer) BeginImportCommand(history uint64) *fsmpb.Command {
 	begin := c.source.ExportClusterConfig()
-	begin.Origin, begin.Restart, begin.History = c.options.Origin, c.options.Restart, history
+	begin.Origin = c.options.Origin
+	begin.Restart = c.options.Restart
+	begin.History = history
 	return &fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}}
 }
 
 // Import passes the import commands to send, in the order in which they must be applied. into is the cluster's status
 // after Begin. No command exceeds maxBytes, unless a single record does. Import stops at the first error from send.
 func (c *Importer) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsmpb.Command) error) error {
-	if c.target = into; c.options.Extend {
+	c.target = into
+	if c.options.Extend {
 		c.shiftMS = max(0, into.AtMS-c.source.ClockMS())
 	}
 	origin, id := c.options.Origin, into.RestoreNumber
@@ -190,7 +193,8 @@ func (c *Importer) keepsKey(k *fsmpb.StoredKey) bool {
 
 func (c *Importer) tombstones(yield func(*fsmpb.Tombstone) bool) {
 	for _, t := range c.source.ExportTombstones() {
-		if t.ExpireAt += c.shiftMS; !yield(t) {
+		t.ExpireAt += c.shiftMS
+		if !yield(t) {
 			return
 		}
 	}

@@ -27,7 +27,8 @@ func (t *Table) newSessionBan(s Session, end End) tombstoneEntry {
 }
 
 func (t *Table) newBan(key session.KeyHash, user []byte, ttlMS int64) tombstoneEntry {
-	return tombstoneEntry{Key: banKey(key, digestUser(user)), Value: tombstone{isBan: true}, ExpiryMS: t.env.ClockMS + ttlMS}
+	expiryMS := t.env.ClockMS + ttlMS
+	return tombstoneEntry{Key: banKey(key, digestUser(user)), Value: tombstone{isBan: true}, ExpiryMS: expiryMS}
 }
 
 // HasBans reports whether IsBanned can be true for any key.

@@ -20,8 +20,9 @@ const ErrOldGeneration keyspace.Error = "TRYAGAIN the profile of the application
 
 // classifyAlike reports whether two settings find the same sessions and users.
 func classifyAlike(a, b session.Application) bool {
-	sameProfile := a.Framework == b.Framework && a.Profile == b.Profile && slices.Equal(a.SessionPatterns, b.SessionPatterns)
-	return sameProfile && a.UserField == b.UserField && a.Realm == b.Realm
+	sameProfile := a.Framework == b.Framework && a.Profile == b.Profile
+	sameUsers := a.UserField == b.UserField && a.Realm == b.Realm
+	return sameProfile && sameUsers && slices.Equal(a.SessionPatterns, b.SessionPatterns)
 }
 
 // FinishReclassifying records that a node has reclassified all keys under the current generation.

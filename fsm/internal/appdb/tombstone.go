@@ -68,8 +68,8 @@ func (t *Table) mapFor(e tombstoneEntry) *ttlmap.Map[tombstone] {
 	return t.tombstones
 }
 
-// maxTombstones returns the capacity for tombstones, and that for bans: as many records, at about 128 bytes each, as fit
-// into an eighth of the applications' memory budget.
+// maxTombstones returns the capacity for tombstones, and that for bans: as many records, at about 128 bytes each, as
+// fit into an eighth of the applications' memory budget.
 func (t *Table) maxTombstones() int {
 	if pool := t.budget.ApplicationBytes(); pool != 0 {
 		return int(min(pool/8/128, contract.MaxTombstones))

@@ -76,7 +76,9 @@ func UTF8(field, value string) *session.Error {
 }
 
 // KeyHash checks the length of a session.KeyHash.
-func KeyHash(field string, hash []byte) *session.Error { return Len(field, hash, len(session.KeyHash{})) }
+func KeyHash(field string, hash []byte) *session.Error {
+	return Len(field, hash, len(session.KeyHash{}))
+}
 
 // SessionID checks the length of a session.ID.
 func SessionID(field string, id []byte) *session.Error { return Len(field, id, session.IDBytes) }

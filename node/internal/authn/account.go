@@ -6,7 +6,7 @@ import "github.com/hydrastore/hydrastore/fsm"
 // none.
 func Account(m *fsm.Machine, name string) (fsm.UserRecord, bool) {
 	record, ok := m.User(name)
-	if !ok || record.Shell {
+	if !ok || record.NoAccount {
 		return fsm.UserRecord{}, false
 	}
 	return record, true

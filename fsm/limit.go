@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -13,25 +14,25 @@ const (
 	// beyond that, the entry's logins share this factor times the entry's removal budget. Extra evictions are needed after
 	// a limit was lowered below the current session count.
 	spareRemovalFactor = 4
-	// deadScanLimit bounds how many sessions the logins of one log entry examine to find expired or revoked ones: a few
+	// endedScanLimit bounds how many sessions the logins of one log entry examine to find expired or revoked ones: a few
 	// milliseconds of work. It is enough for any user or address that is within its session limit.
-	deadScanLimit = 4 * contract.MaxSessionsPerOwner
+	endedScanLimit = 4 * contract.MaxSessionsPerOwner
 )
 
-// perEntryEvictionBudget is the current entry's remaining budget for enforcing session limits.
-type perEntryEvictionBudget struct {
+// evictionBudget is the current entry's remaining budget for enforcing session limits.
+type evictionBudget struct {
 	backlog bool // expired sessions may await removal
 	spare   int  // removals
 	scans   int
 }
 
-func newEvictionBudget(backlog bool, removalsPerEntry int) perEntryEvictionBudget {
-	return perEntryEvictionBudget{backlog: backlog, spare: spareRemovalFactor * removalsPerEntry, scans: deadScanLimit}
+func newEvictionBudget(backlog bool, removalsPerEntry int) evictionBudget {
+	return evictionBudget{backlog: backlog, spare: spareRemovalFactor * removalsPerEntry, scans: endedScanLimit}
 }
 
 // allowRemoval reports whether a login that has removed done sessions for a limit may remove another. The first is
 // always allowed; further ones use the log entry's shared budget.
-func (w *perEntryEvictionBudget) allowRemoval(done int) bool {
+func (w *evictionBudget) allowRemoval(done int) bool {
 	if done == 0 {
 		return true
 	}
@@ -48,7 +49,7 @@ type sessionLimit struct {
 	limit            int
 	onLimit          session.OnLimit
 	cause            SessionEndCause // of evicted sessions
-	scope            quotaScope
+	scope            limitScope
 	removed          int // sessions counted by this limit that the login removes anyway: see loginRequest.removesSession
 	removedPermanent int // the permanent ones among those
 }
@@ -67,9 +68,9 @@ func (l sessionLimit) rejectsWhenFull() bool {
 	return !l.onLimit.Evicts() || l.isFilledByPermanentSessions()
 }
 
-// quotaScope is the set of sessions that a limit counts: those of one user or address under one policy, or all sessions
+// limitScope is the set of sessions that a limit counts: those of one user or address under one policy, or all sessions
 // of certain policies.
-type quotaScope interface {
+type limitScope interface {
 	has(r *sessionRec) bool
 	count() int          // number of stored, unrevoked sessions; an address's count includes revoked ones
 	permanentCount() int // the permanent ones among them
@@ -79,10 +80,10 @@ type quotaScope interface {
 	evictionVictim(o session.OnLimit) sessionSlot // the next to evict; 0 = none, all are permanent
 }
 
-// enforceQuotas frees capacity for l under all its limits. It removes dead sessions first, then the session that l
-// replaces, the one its user chose to revoke, and those that limits evict. If a limit rejects the login, only dead
+// enforceLimits frees capacity for l under all its limits. It removes ended sessions first, then the session that l
+// replaces, the one its user chose to revoke, and those that limits evict. If a limit rejects the login, only ended
 // sessions have been removed. DESIGN.md has the rules and proofs.
-func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
+func (s *state) enforceLimits(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
 	limits := s.limitsForLogin(l)
 	if l.isByAdmin() {
 		limits = slices.DeleteFunc(limits, sessionLimit.rejectsWhenFull)
@@ -95,10 +96,10 @@ func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *loginRequest) *session.
 	if err == nil {
 		s.events.setLoginActor(c, l.id)
 		if l.old != 0 {
-			s.removeSessionAndReportEnded(l.old, CauseReplaced)
+			s.removeAndReport(l.old, CauseReplaced)
 		}
 		if l.revokes != 0 {
-			s.removeSessionAndReportEnded(l.revokes, CauseReplaced)
+			s.removeAndReport(l.revokes, CauseReplaced)
 		}
 		for _, limit := range limits {
 			s.evict(limit)
@@ -118,13 +119,13 @@ func (s *state) limitsForLogin(l *loginRequest) (limits []sessionLimit) {
 	if permanent && !p.PermanentCounted {
 		return nil
 	}
-	add := func(field string, limit int, o session.OnLimit, c SessionEndCause, scope quotaScope) {
+	add := func(field string, limit int, o session.OnLimit, c SessionEndCause, scope limitScope) {
 		if limit > 0 {
 			leaving, freed := s.countSessionsRemovedByLogin(l, scope)
 			limits = append(limits, sessionLimit{field, limit, o, c, scope, leaving, freed})
 		}
 	}
-	user := userOrAddressQuotaScope{s: s, kind: ofUser, user: l.user, policy: l.policy}
+	user := ownerScope{s: s, kind: ofUser, user: l.user, policy: l.policy}
 	single := l.user != 0 && p.SingleSession && !permanent
 	if single { // single_session never applies to permanent sessions, even if other limits count them
 		add("single_session", 1, session.OnLimitOldest, CauseReplaced, user)
@@ -134,22 +135,22 @@ func (s *state) limitsForLogin(l *loginRequest) (limits []sessionLimit) {
 		add("max_sessions_per_user", p.MaxSessionsPerUser, p.OnLimit, CauseEvicted, user)
 	}
 	if l.address != ([16]byte{}) {
-		address := userOrAddressQuotaScope{s: s, kind: ofAddress, address: l.address, policy: l.policy}
+		address := ownerScope{s: s, kind: ofAddress, address: l.address, policy: l.policy}
 		address.countPermanent = p.PermanentCounted
 		add("max_sessions_per_address", p.MaxSessionsPerAddress, p.OnLimit, CauseEvicted, address)
 	}
-	all := policyQuotaScope{s: s, policy: l.policy, countPermanent: p.PermanentCounted}
+	all := policyScope{s: s, policy: l.policy, countPermanent: p.PermanentCounted}
 	add("max_sessions", p.MaxSessions, p.OnLimit, CauseEvicted, evictAnonymousFirstScope{all, s})
 	if !permanent {
 		add("cluster", s.limits.MaxSessions, s.limits.OnLimit, CauseEvicted,
-			evictAnonymousFirstScope{clusterQuotaScope{s: s}, s})
+			evictAnonymousFirstScope{clusterScope{s: s}, s})
 	}
 	return limits
 }
 
 // countSessionsRemovedByLogin returns how many sessions in scope the login removes regardless of limits, and how many
 // of those are permanent.
-func (s *state) countSessionsRemovedByLogin(l *loginRequest, scope quotaScope) (leaving, permanent int) {
+func (s *state) countSessionsRemovedByLogin(l *loginRequest, scope limitScope) (leaving, permanent int) {
 	for _, slot := range [...]sessionSlot{l.old, l.revokes} {
 		if slot == 0 || s.sessions.at(slot).isDelegated() || !scope.has(s.sessions.at(slot)) {
 			continue // limits do not count delegated sessions, so removing one frees nothing
@@ -162,18 +163,18 @@ func (s *state) countSessionsRemovedByLogin(l *loginRequest, scope quotaScope) (
 	return leaving, permanent
 }
 
-// checkLimits removes dead sessions where a limit is reached, and returns an error unless all limits admit the login.
+// checkLimits removes ended sessions where a limit is reached, and returns an error unless all limits admit the login.
 func (s *state) checkLimits(limits []sessionLimit, l *loginRequest) *session.Error {
 	for _, limit := range limits {
-		if !s.removeEndedSessionsToFitLimit(limit) {
-			return errLimitFilledByEndedSessions(limit.field)
+		if !s.removeEndedToFit(limit) {
+			return errRemovalPending(limit.field)
 		}
 	}
 	freed := 0 // evictions that earlier limits will make, which also free capacity under later limits
 	freedAnonymous := 0
 	for _, limit := range limits {
 		over := limit.excess() - freed
-		if o, ok := limit.scope.(userOrAddressQuotaScope); ok && o.kind == ofAddress {
+		if o, ok := limit.scope.(ownerScope); ok && o.kind == ofAddress {
 			over = limit.excess() - s.countUserEvictionsAtLoginAddress(limits[0], freed, l)
 		}
 		if over <= 0 {
@@ -182,7 +183,7 @@ func (s *state) checkLimits(limits []sessionLimit, l *loginRequest) *session.Err
 		if limit.rejectsWhenFull() && over > limit.anonymousSessionCount()-freedAnonymous {
 			return errSessionLimit(limit.field)
 		}
-		freed = max(freed, min(over, 1+s.quota.spare))
+		freed = max(freed, min(over, 1+s.evictionBudget.spare))
 		freedAnonymous = min(over, limit.anonymousSessionCount())
 	}
 	return nil
@@ -193,12 +194,12 @@ func (s *state) checkLimits(limits []sessionLimit, l *loginRequest) *session.Err
 // happens only with single_session. In that case all of the user's sessions are evicted, as far as the log entry's
 // removal budget allows.
 func (s *state) countUserEvictionsAtLoginAddress(limit sessionLimit, freed int, l *loginRequest) (n int) {
-	user, ok := limit.scope.(userOrAddressQuotaScope)
+	user, ok := limit.scope.(ownerScope)
 	if !ok || freed == 0 || freed != user.count()-limit.removed {
 		return 0
 	}
-	tree, root := user.tree(false)
-	tree.walkRange(root, newPolicyRangeKey(user.policy, false), func(slot sessionSlot) bool {
+	treap, root := user.treap(false)
+	treap.walkRange(root, newPolicyRangeKey(user.policy, false), func(slot sessionSlot) bool {
 		if !l.removesSession(slot) && sameClientNetwork(s.sessions.at(slot).address, l.address) {
 			n++
 		}
@@ -207,15 +208,15 @@ func (s *state) countUserEvictionsAtLoginAddress(limit sessionLimit, freed int, 
 	return n
 }
 
-// removeEndedSessionsToFitLimit removes dead sessions until the limit has capacity or none are left. It returns false
-// if the entry's budget runs out.
-func (s *state) removeEndedSessionsToFitLimit(limit sessionLimit) bool {
+// removeEndedToFit removes ended sessions until the limit has capacity or none are left. It returns false if the
+// entry's budget runs out.
+func (s *state) removeEndedToFit(limit sessionLimit) bool {
 	for n := 0; limit.excess() > 0; n++ {
 		slot, known := limit.scope.findEndedSession(limit.onLimit)
 		if slot == 0 || !known {
 			return known
 		}
-		if !s.quota.allowRemoval(n) {
+		if !s.evictionBudget.allowRemoval(n) {
 			return false
 		}
 		s.removeEndedSession(slot)
@@ -226,7 +227,7 @@ func (s *state) removeEndedSessionsToFitLimit(limit sessionLimit) bool {
 // evict removes active sessions until one more fits. After a limit was lowered this may take several logins, none of
 // which increases the excess.
 func (s *state) evict(limit sessionLimit) {
-	for n := 0; limit.scope.count() >= limit.limit && s.quota.allowRemoval(n); n++ {
+	for n := 0; limit.scope.count() >= limit.limit && s.evictionBudget.allowRemoval(n); n++ {
 		slot := limit.scope.evictionVictim(limit.onLimit)
 		if slot == 0 {
 			return
@@ -235,19 +236,56 @@ func (s *state) evict(limit sessionLimit) {
 			s.removeEndedSession(slot)
 			continue
 		}
-		s.removeSessionAndReportEnded(slot, limit.cause)
+		s.removeAndReport(slot, limit.cause)
 	}
 }
 
-// removeEndedSession removes an expired or revoked session ahead of the background removal.
-func (s *state) removeEndedSession(slot sessionSlot) {
-	s.events.withoutActor(func() { s.removeSessionAndReportEnded(slot, s.timers.endCauseOf(s.sessions.at(slot))) })
+// errRemovalPending rejects a login because a session limit is filled by expired or revoked sessions that have not been
+// removed yet.
+func errRemovalPending(limit string) *session.Error {
+	return &session.Error{
+		Code: session.CodeOverloaded, Field: limit, RetryAfter: removalRetryAfter,
+		Message: "ended sessions count towards this limit until their removal completes; nothing was done",
+	}
 }
 
-// endCauseOf returns why a stored session is no longer active.
-func (t *sessionTimers) endCauseOf(r *sessionRec) SessionEndCause {
-	if ends := t.expiriesOf(r); ends.earliest() <= t.env.ClockMS {
-		return ends.cause()
+// A rejected command's result carries the error for its caller. The log and snapshots contain no rejections, so the
+// messages may change between releases.
+
+// removalRetryAfter is how long a client should wait before retrying a login, while expired or revoked sessions are
+// being removed.
+const removalRetryAfter = time.Second
+
+// errSessionLimit rejects a login that exceeds the limit named by field, and suggests a remedy.
+func errSessionLimit(field string) *session.Error {
+	const again = "; revoke one of them, or wait until one expires"
+	text := "the cluster has as many sessions as it allows; an admin can raise the limit with hydrastore limits set"
+	switch field {
+	case "max_sessions_per_user":
+		text = "the user has as many sessions as its policy allows" + again
+	case "max_sessions_per_address":
+		text = "this address has as many sessions as the policy allows" + again
+	case "max_sessions":
+		text = "this policy has as many sessions as it allows" + again
 	}
-	return CauseUser
+	return &session.Error{Code: session.CodeSessionLimit, Field: field, Message: text}
+}
+
+// SessionLimitUsage returns the highest utilization, as a fraction, of any policy's or the cluster's max_sessions limit
+// that rejects logins when full. It returns 0 if there is no such limit.
+func (m *Machine) SessionLimitUsage() float64 { return withReadLock(m, (*state).sessionLimitUsage) }
+
+func (s *state) sessionLimitUsage() (greatest float64) {
+	use := func(limit int, o session.OnLimit, scope limitScope) {
+		if limit > 0 && !o.Evicts() {
+			greatest = max(greatest, float64(scope.count())/float64(limit))
+		}
+	}
+	for i, p := range s.policies.all() {
+		if p != nil {
+			use(p.MaxSessions, p.OnLimit, policyScope{s: s, policy: uint8(i), countPermanent: p.PermanentCounted})
+		}
+	}
+	use(s.limits.MaxSessions, s.limits.OnLimit, clusterScope{s: s})
+	return greatest
 }

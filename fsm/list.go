@@ -2,8 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"cmp"
-	"slices"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -79,8 +77,8 @@ func (m *Machine) runListing(f session.Filter, l sessionListing) (items []Sessio
 	return l.items, l.nextSeq, l.done
 }
 
-// sessionListing is the state of one ListSessions call. If the filter names a user or address, it walks the circular
-// list (ring) of that user's or address's sessions; otherwise it walks all sessions.
+// sessionListing is the state of one ListSessions call. If the filter names a user or address, it walks the ring of
+// that user's or address's sessions; otherwise it walks all sessions.
 type sessionListing struct {
 	s       *state
 	visible func(slot sessionSlot) bool
@@ -92,7 +90,7 @@ type sessionListing struct {
 	users   *userSet // users that match f.UserPrefix; nil = compare each session's user name
 
 	head   sessionSlot            // of the ring; 0 = all sessions
-	kind   int                    // of the ring
+	kind   ownerKind              // of the ring
 	member func(*sessionRec) bool // of the ring
 
 	items   []SessionRecord
@@ -148,10 +146,10 @@ func (l *sessionListing) resolveFilter(f session.Filter) bool {
 	}
 	if f.User != "" {
 		user := s.users.find(f.User)
-		if user == 0 || *s.users.links.At(user).circularListHead(f.Permanent) == 0 {
+		if user == 0 || *s.users.links.At(user).ringHead(f.Permanent) == 0 {
 			return false
 		}
-		l.head, l.kind = *s.users.links.At(user).circularListHead(f.Permanent), ofUser
+		l.head, l.kind = *s.users.links.At(user).ringHead(f.Permanent), ofUser
 		l.member = func(r *sessionRec) bool { return r.user == user && r.isPermanent() == f.Permanent }
 		l.matches = append(l.matches, l.member)
 	}
@@ -163,8 +161,8 @@ func (l *sessionListing) run() {
 		l.walkAll(func(sessionSlot) bool { return false })
 		return
 	}
-	if slot := l.firstIndexedSessionAfterCursor(); slot != 0 || l.done {
-		l.walkIndexedSessions(slot)
+	if slot := l.firstInRingAfterCursor(); slot != 0 || l.done {
+		l.walkRing(slot)
 		return
 	}
 	// The session at the cursor has been removed, and this user or address has many sessions. Scan all sessions to find
@@ -173,54 +171,54 @@ func (l *sessionListing) run() {
 		if !l.member(l.s.sessions.at(slot)) {
 			return false
 		}
-		l.walkIndexedSessions(slot)
+		l.walkRing(slot)
 		return true
 	})
 }
 
-// firstIndexedSessionAfterCursor finds the first session after the cursor in the user's or address's circular list. It
-// searches from the cursor's session, or from the head if that session is gone, using at most half the scan budget. It
-// returns 0 if it finds none, and sets done if none exists.
-func (l *sessionListing) firstIndexedSessionAfterCursor() sessionSlot {
+// firstInRingAfterCursor finds the first session after the cursor in the user's or address's ring. It searches from the
+// cursor's session, or from the head if that session is gone, using at most half the scan budget. It returns 0 if it
+// finds none, and sets done if none exists.
+func (l *sessionListing) firstInRingAfterCursor() sessionSlot {
 	ss := &l.s.sessions
 	slot := l.head
 	if l.newest {
-		slot = ss.prevInCircularList(l.head, l.kind)
+		slot = ss.prevInRing(l.head, l.kind)
 	}
 	if at := ss.order.Find(l.nextSeq); at != 0 && l.member(ss.at(at)) {
-		slot = l.nextIndexedSession(at)
+		slot = l.stepInRing(at)
 	}
 	for n := l.budget / 2; n > 0 && slot != 0; n-- {
 		if l.isPastCursor(ss.at(slot).seq) {
 			return slot
 		}
 		l.budget--
-		slot = l.nextIndexedSession(slot)
+		slot = l.stepInRing(slot)
 	}
 	l.done = slot == 0
 	return 0
 }
 
-// nextIndexedSession returns the next session in the ring, or 0 after the last.
-func (l *sessionListing) nextIndexedSession(slot sessionSlot) sessionSlot {
+// stepInRing returns the next session in the ring, or 0 after the last.
+func (l *sessionListing) stepInRing(slot sessionSlot) sessionSlot {
 	if l.newest {
 		if slot == l.head {
 			return 0
 		}
-		return l.s.sessions.prevInCircularList(slot, l.kind)
+		return l.s.sessions.prevInRing(slot, l.kind)
 	}
-	if next := l.s.sessions.nextInCircularList(slot, l.kind); next != l.head {
+	if next := l.s.sessions.nextInRing(slot, l.kind); next != l.head {
 		return next
 	}
 	return 0
 }
 
-func (l *sessionListing) walkIndexedSessions(slot sessionSlot) {
+func (l *sessionListing) walkRing(slot sessionSlot) {
 	for slot != 0 {
 		if !l.visit(slot) {
 			return
 		}
-		slot = l.nextIndexedSession(slot)
+		slot = l.stepInRing(slot)
 	}
 	l.done = true
 }
@@ -262,106 +260,5 @@ func (l *sessionListing) visit(slot sessionSlot) bool {
 		return true
 	}
 	l.items = append(l.items, l.s.sessionRecord(slot))
-	return true
-}
-
-const (
-	// userScanLimit bounds how many names a search examines per lock, so that it does not stall Apply.
-	userScanLimit = 8192
-	// searchScanLimit bounds how many sessions a search examines per lock, once its users are known.
-	searchScanLimit = 8192
-	// maxSortedSessions is how many sessions a search collects and sorts. With more, it scans all sessions instead.
-	maxSortedSessions = 4096
-)
-
-// userSet holds the slots of the users that a search found. Slots can be reused, so callers must check the name again.
-type userSet struct {
-	slots    []userSlot // ascending
-	bits     []uint64
-	restores uint64 // Machine.restores when the search ended; a restore invalidates the slots
-}
-
-func (u *userSet) add(slot userSlot) {
-	if n := int(slot/64) + 1; n > len(u.bits) {
-		u.bits = append(u.bits, make([]uint64, n-len(u.bits))...)
-	}
-	u.bits[slot/64] |= 1 << (slot % 64)
-	u.slots = append(u.slots, slot)
-}
-
-func (u *userSet) has(slot userSlot) bool {
-	return int(slot/64) < len(u.bits) && u.bits[slot/64]>>(slot%64)&1 != 0
-}
-
-// UserPrefixLister returns a ListSessions (or NewestSessions) function for filters with the given UserPrefix. It scans
-// the user names only once. Users added later have no sessions within the maxSeq of a list that has begun.
-func (m *Machine) UserPrefixLister(prefix string, newest bool) func(
-	f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int,
-) (items []SessionRecord, nextSeq uint64, done bool) {
-	found := &userSet{}
-	text := []byte(prefix)
-	began := withReadLock(m, func(*state) uint64 { return m.restores })
-	for next := userSlot(1); next != 0; {
-		next = withReadLock(m, func(s *state) userSlot {
-			end := min(next+userScanLimit, s.users.recs.Len)
-			for ; next < end; next++ {
-				if bytes.HasPrefix(s.users.name(next), text) { // no user has an empty name
-					found.add(next)
-				}
-			}
-			if next >= s.users.recs.Len {
-				found.restores = m.restores
-				return 0
-			}
-			return next
-		})
-	}
-	if found.restores != began {
-		found = nil
-	}
-	return func(f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int) ([]SessionRecord, uint64, bool) {
-		return m.runListing(f, sessionListing{
-			newest: newest, nextSeq: fromSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, users: found,
-			visible: m.servedByThisNodeFilter(),
-		})
-	}
-}
-
-// walkSessionsOfMatchingUsers visits the sessions of the matching users in list order. It returns false if there are
-// too many.
-func (l *sessionListing) walkSessionsOfMatchingUsers(permanent bool) bool {
-	links, sessions := &l.s.users.links, &l.s.sessions
-	var found []sessionSlot
-	var seen int
-	for _, user := range l.users.slots {
-		seen++
-		if user >= links.Len { // an import has cleared the state
-			return false
-		}
-		head := *links.At(user).circularListHead(permanent)
-		for slot := head; slot != 0; {
-			seen++
-			if seen > maxSortedSessions {
-				return false
-			}
-			if l.isPastCursor(sessions.at(slot).seq) {
-				found = append(found, slot)
-			}
-			slot = sessions.nextInCircularList(slot, ofUser)
-			if slot == head {
-				break
-			}
-		}
-	}
-	slices.SortFunc(found, func(a, b sessionSlot) int { return cmp.Compare(sessions.at(a).seq, sessions.at(b).seq) })
-	if l.newest {
-		slices.Reverse(found)
-	}
-	for _, slot := range found {
-		if !l.visit(slot) {
-			return true
-		}
-	}
-	l.done = true
 	return true
 }

@@ -74,3 +74,26 @@ func decodeSites(encoded []byte) []string {
 	}
 	return strings.Split(string(encoded), siteSeparator)
 }
+
+// errServiceSiteForbidden rejects a service's trusted login for a site that its account does not list.
+func errServiceSiteForbidden() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "site",
+		Message: "this service may not log users in at this site: add the host to the service's sites"}
+}
+
+// errTrustedLoginNeedsSecondFactor rejects a trusted login of a user whom a policy requires to use a second factor.
+func errTrustedLoginNeedsSecondFactor(policy string) *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "policy",
+		Message: "the policy " + policy + " requires a second factor of this user: send the password and a code or, " +
+			"if the service verifies a second factor itself, set exempt_trusted_logins in that policy"}
+}
+
+// errTrustedLoginOfPrivilegedUser rejects a service's trusted login for a user with a role other than user.
+func errTrustedLoginOfPrivilegedUser() *session.Error {
+	return &session.Error{
+		Code:  session.CodeForbidden,
+		Field: "user",
+		Message: "a service cannot perform a trusted login for users with administrative or service roles: they need their " +
+			"password",
+	}
+}

@@ -48,8 +48,8 @@ type SessionRecord struct {
 
 	Label  string     // the user's name for the session
 	Parent session.ID // of a delegated session; zero = none
-	// Confined is set if a service created the session or its parent. Its key then reaches only
-	// those sessions of its user that have the same policy. The results of commands omit it.
+	// Confined is set if a service created the session or its parent. Its key then reaches only those sessions of its user
+	// that have the same policy. The results of commands omit it.
 	Confined bool
 
 	Info           session.UserInfo // of the account and the session's claims, whether or not those have expired
@@ -62,24 +62,21 @@ type SessionRecord struct {
 // IsSiteSession is session.Session.IsSiteSession.
 func (r *SessionRecord) IsSiteSession() bool { return !r.Parent.IsZero() && r.Label == "" }
 
-// Attribute is one named value of a session: canonical JSON, or a sealed value.
-type Attribute = attrs.Attribute
-
 // sessionRecord returns a copy of a session.
 func (s *state) sessionRecord(slot sessionSlot) SessionRecord {
 	return s.sessionRecordWithUser(slot, "")
 }
 
-// sessionRecordWithUser returns a copy of a session as a Record. A caller that already has the user's name passes it as
-// user, which saves an allocation.
+// sessionRecordWithUser returns a copy of a session as a SessionRecord. A caller that already has the user's name
+// passes it as user, which saves an allocation.
 func (s *state) sessionRecordWithUser(slot sessionSlot, user string) SessionRecord {
 	r := s.sessions.at(slot)
-	login, related := r, s.sessions.relationsOf(r)
+	login, relations := r, s.sessions.relationsOf(r)
 	root := r
 	if r.isDelegated() {
 		root = s.sessions.at(s.sessions.parentOf(r))
 	}
-	if related.label == "" { // a site session has the timers and methods of its parent
+	if relations.label == "" { // a site session has the timers and methods of its parent
 		login = root
 	}
 	p, e := s.policies.at(r.policy), s.timers.clientVisibleExpiries(login)
@@ -88,25 +85,44 @@ func (s *state) sessionRecordWithUser(slot sessionSlot, user string) SessionReco
 	}
 	out := SessionRecord{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
-		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[login.authMethods()],
-		AuthMS:    s.sessions.lastAuthMS(r),
-		Rotate:    r.roles != s.users.rolesAfterRotation(r) && !r.requiresDeviceBinding(), // a device rotates its session by itself
-		CreatedMS: r.createdMS, LastUseMS: login.lastUseMS, LastActivityMS: login.lastActivity(s.sessions.optionalFieldsOf(login)),
-		AbsoluteExpiryMS: zeroIfNeverExpires(e.absolute), DeadlineMS: zeroIfNeverExpires(e.earliest()),
-		IdleMS: s.timers.idleTimeoutMS(login), WindowMS: s.timers.touchWindowMS(login), InactivityMS: s.timers.inactivityTimeoutMS(login),
-		NoTickle:  p.NoTickle,
-		Permanent: r.isPermanent(), BindAddress: s.policies.addressBinding(r), DeviceBound: s.sessions.isDeviceBound(slot),
-		KeyExpiryMS:     s.sessions.keyExpiry(slot),
-		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
-		Attributes: attrs.Blob(s.arena.Get(r.attributes)).Decode(), AttributesVersion: r.attributesVersion,
-		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
-		Label: related.label, Parent: related.parent, Audience: cmp.Or(related.audience, contract.PolicyAudience(p.Name)),
+
+		Roles:    roleSets.domain[s.effectiveRoles(r)],
+		Methods:  methodSets.domain[login.authMethods()],
+		AuthMS:   s.sessions.lastAuthMS(r),
 		Confined: root.methods&confinedToPolicy != 0,
+		// a device rotates its session by itself
+		Rotate: r.roles != s.users.rolesAfterRotation(r) && !r.requiresDeviceBinding(),
+
+		CreatedMS:        r.createdMS,
+		LastUseMS:        login.lastUseMS,
+		LastActivityMS:   login.lastActivity(s.sessions.optionalFieldsOf(login)),
+		AbsoluteExpiryMS: zeroIfNeverExpires(e.absolute),
+		DeadlineMS:       zeroIfNeverExpires(e.earliest()),
+		IdleMS:           s.timers.idleTimeoutMS(login),
+		WindowMS:         s.timers.touchWindowMS(login),
+		InactivityMS:     s.timers.inactivityTimeoutMS(login),
+		NoTickle:         p.NoTickle,
+		Permanent:        r.isPermanent(),
+
+		Address:     parseAddress(r.address[:]),
+		UserAgent:   string(s.arena.Get(r.userAgent)),
+		BindAddress: s.policies.addressBinding(r),
+		DeviceBound: s.sessions.isDeviceBound(slot),
+		KeyExpiryMS: s.sessions.keyExpiry(slot),
+
+		Attributes:        attrs.Blob(s.arena.Get(r.attributes)).Decode(),
+		AttributesVersion: r.attributesVersion,
+		AttributesWrite:   p.AttributesWrite,
+		AttributesLocal:   p.Attributes == session.AttributesLocal,
+
+		Label:    relations.label,
+		Parent:   relations.parent,
+		Audience: cmp.Or(relations.audience, contract.PolicyAudience(p.Name)),
 	}
 	if s.users.applications[r.user] != nil {
 		out.Audience = session.AudienceRedis
 	}
-	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, related.claims)
+	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, relations.claims)
 	if a := s.applicationOf(r); a != nil {
 		out.Application = a.Settings().Name
 		out.Anonymous = out.User == a.AnonymousOwner()
@@ -176,4 +192,15 @@ func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 		r.Attributes = append(r.Attributes, Attribute{Name: a.Name, Value: a.Value})
 	}
 	return r
+}
+
+// SessionByID finds an active session.
+func (m *Machine) SessionByID(id session.ID) (SessionRecord, bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	slot := m.state.findSessionServedByNode(m.self(), id)
+	if slot == 0 {
+		return SessionRecord{}, false
+	}
+	return m.state.sessionRecord(slot), true
 }

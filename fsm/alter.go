@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Error {
+	changes, err := s.checkReservedAttributeChanges(c.Changes)
+	if err != nil {
+		return withField("attributes", err)
+	}
+	if err := checkIdleOverride("idle_timeout_s", c.GetIdleMs()); err != nil {
+		return err
+	}
+	idle := time.Duration(c.GetIdleMs()) * time.Millisecond
+	presented, err := s.resolvePresentedKey(c, c.Caller)
+	if err != nil {
+		return err
+	}
+	rec := s.sessions.at(presented.slot)
+	switch {
+	case c.IdleMs == nil:
+	case rec.isPermanent():
+		return errPermanentSessionIdleTimeout()
+	case !presented.by.maySetIdleTimeout(idle, &s.policies.at(rec.policy).Policy):
+		return errIdleTimeoutForbidden()
+	}
+	old := s.arena.Get(rec.attributes)
+	blob, err := s.mergeAttributes(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
+	if err != nil {
+		return withField("attributes", err)
+	}
+	if string(blob) != string(old) {
+		s.storeAttributes(presented.slot, blob)
+	}
+	s.recordTouch(presented.slot, false)
+	if c.IdleMs != nil {
+		s.timers.setIdleTimeout(presented.slot, idle)
+	}
+	s.setResultFromPresentedKey(presented, r)
+	return nil
+}
+
+// checkReservedAttributeChanges is checkAttributeChanges for reserved attributes, which only protocol handlers may
+// write.
+func (s *state) checkReservedAttributeChanges(
+	changes []*fsmpb.AttributeChange,
+) (attrs.Changes, *session.Error) {
+	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool {
+		return !strings.HasPrefix(c.Name, contract.ReservedAttributePrefix)
+	}) {
+		return nil, session.Invalid("", "a name is not reserved")
+	}
+	return s.checkUnsealedAttributeChanges(changes)
+}
+
+func errPermanentSessionIdleTimeout() *session.Error {
+	return &session.Error{
+		Code:    session.CodeConflict,
+		Field:   "idle_timeout_s",
+		Message: "a permanent session has no idle timeout",
+	}
+}

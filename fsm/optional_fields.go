@@ -1,0 +1,67 @@
+package fsm
+
+import (
+	"encoding/binary"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+)
+
+// optionalFields are rarely used session fields, stored in the arena.
+type optionalFields struct {
+	idleMS, windowMS int64   // set if the flag sessionIdleOverride is; idleMS 0 = no idle timeout
+	activityMS       int64   // set if the flag sessionTickled is: the time of the last user activity
+	node             uint32  // with sessionNodeLocal: the owner's index in nodes
+	relations        mem.Ref // with sessionHasRelations: its relations
+
+	// If the flag sessionInApplication is set: the value of the Redis key, which is freed with the session, and the group
+	// that has its application, database and prefix.
+	value mem.Ref
+	group appdb.GroupID
+
+	device deviceFields // with sessionNeedsDevice
+}
+
+func (ss *sessionTable) optionalFieldsOf(r *sessionRec) optionalFields {
+	return parseOptionalFields(ss.arena.Get(r.optional))
+}
+
+// appendTo encodes the fields that a session with these flags needs. An application's session fits a blob of 24 bytes.
+// References have a fixed size, because they differ between nodes and the accounted bytes must not.
+func (x optionalFields) appendTo(b []byte, flags uint8) []byte {
+	b = appendUint64s(b, uint64(x.group)<<32|uint64(x.value))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.idleMS)), uint64(x.windowMS))
+	if flags&flagsWithOptionalFields&^(sessionInApplication|sessionIdleOverride) != 0 {
+		b = appendUint64s(b, uint64(x.activityMS), uint64(x.relations)<<32|uint64(x.node))
+	}
+	if flags&sessionNeedsDevice != 0 {
+		b = x.device.appendTo(b)
+	}
+	return b
+}
+
+func parseOptionalFields(b []byte) (x optionalFields) {
+	if len(b) == 0 {
+		return x
+	}
+	x.value, x.group = mem.Ref(binary.LittleEndian.Uint32(b)), appdb.GroupID(binary.LittleEndian.Uint32(b[4:]))
+	idle, idleBytes := binary.Uvarint(b[8:])
+	window, windowBytes := binary.Uvarint(b[8+idleBytes:])
+	x.idleMS, x.windowMS = int64(idle), int64(window)
+	b = b[8+idleBytes+windowBytes:]
+	if len(b) > 0 {
+		x.activityMS = int64(binary.LittleEndian.Uint64(b))
+		x.node, x.relations = binary.LittleEndian.Uint32(b[8:]), mem.Ref(binary.LittleEndian.Uint32(b[12:]))
+		x.device = parseDeviceFields(b[16:])
+	}
+	return x
+}
+
+// setOptionalFields stores x in the record if the record's flags require optional fields.
+func (ss *sessionTable) setOptionalFields(r *sessionRec, x optionalFields) {
+	ss.arena.Free(r.optional)
+	r.optional = 0
+	if r.flags&flagsWithOptionalFields != 0 {
+		r.optional = ss.arena.Put(x.appendTo(make([]byte, 0, 64), r.flags))
+	}
+}

@@ -1,0 +1,126 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"github.com/google/btree"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// MaxIdentityRevocations is the maximum number of sessions that one RevokeIdentity command revokes. Sessions that end
+// together with the last of them may exceed it.
+const MaxIdentityRevocations = 512
+
+// revokeIdentity revokes the sessions of a user who logged out at an identity provider. Only the command that revokes
+// the last session consumes the logout token, so the provider can resend it if the node fails earlier.
+func (s *state) revokeIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
+	subject, sid := identityHash(c.SubjectHash), identityHash(c.SidHash)
+	token := identityHash(c.TokenHash)
+	hasToken := token != contract.ProviderIdentityHash{}
+	err := cmp.Or(
+		checkIdentityHash("subject_hash", c.SubjectHash),
+		checkIdentityHash("sid_hash", c.SidHash),
+		checkIdentityHash("token_hash", c.TokenHash),
+		check.Count("realm_users", len(c.RealmUsers), contract.MaxIdentityRealms),
+		check.That("token_expiry_ms", hasToken == (c.TokenExpiryMs != 0), "must be set exactly with token_hash"),
+		check.That("subject_hash", subject != sid || len(c.RealmUsers) > 0, "is required without sid_hash and realm_users"),
+	)
+	if err != nil {
+		return err
+	}
+	by, err := s.authorize(c.Caller, 0)
+	if err == nil && !by.mayActForOthers() {
+		err = errMissingRole()
+	}
+	if err == nil && hasToken {
+		err = s.logoutTokens.Check(token, c.TokenExpiryMs)
+	}
+	if err != nil {
+		return err
+	}
+	hash := subject
+	if sid != (contract.ProviderIdentityHash{}) {
+		hash = sid
+	}
+	count, more := s.revokeByProviderIdentity(hash)
+	for _, name := range c.RealmUsers {
+		count += s.revokeAppUser(name)
+	}
+	if hasToken && !more {
+		s.logoutTokens.Use(token, c.TokenExpiryMs)
+	}
+	table.SetCount(r, count)
+	r.More = more
+	return nil
+}
+
+// revokeAppUser revokes the sessions of an application user and returns their number.
+func (s *state) revokeAppUser(name string) (revokedCount uint64) {
+	if appUser := s.users.find(name); appUser != 0 {
+		revokedCount = s.markUserSessionsRevoked(appUser, false, 0)
+	}
+	if revokedCount > 0 {
+		s.events.add(Event{Kind: EventUserSessionsRevoked, User: name, Count: revokedCount, Cause: CauseProvider})
+	}
+	return revokedCount
+}
+
+// revokeByProviderIdentity revokes the active sessions with an identity hash. more reports that some remain.
+func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (count uint64, more bool) {
+	if hash == (contract.ProviderIdentityHash{}) {
+		return 0, false
+	}
+	first := s.sessions.n
+	for first-s.sessions.n < MaxIdentityRevocations {
+		slot := s.sessions.findByProviderIdentity(hash)
+		if slot == 0 {
+			return count, false
+		}
+		if !s.isActive(slot) {
+			s.removeEndedSession(slot)
+			continue
+		}
+		before := s.sessions.n
+		s.removeSession(slot, CauseProvider)
+		count += uint64(before - s.sessions.n)
+	}
+	return count, s.sessions.findByProviderIdentity(hash) != 0
+}
+
+// providerIdentityIndexEntry indexes a session by provider identity. A session has one entry for its subject and one
+// for its SID.
+type providerIdentityIndexEntry struct {
+	hash contract.ProviderIdentityHash
+	seq  uint64
+}
+
+func newProviderIdentityIndex() *btree.BTreeG[providerIdentityIndexEntry] {
+	return btree.NewG(treeDegree, func(a, b providerIdentityIndexEntry) bool {
+		if a.hash == b.hash {
+			return a.seq < b.seq
+		}
+		x, y := binary.BigEndian.Uint64(a.hash[:]), binary.BigEndian.Uint64(b.hash[:])
+		if x != y {
+			return x < y
+		}
+		return binary.BigEndian.Uint64(a.hash[8:]) < binary.BigEndian.Uint64(b.hash[8:])
+	})
+}
+
+// findByProviderIdentity returns the oldest session with an identity hash, or 0.
+func (ss *sessionTable) findByProviderIdentity(hash contract.ProviderIdentityHash) (slot sessionSlot) {
+	ss.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash},
+		func(i providerIdentityIndexEntry) bool {
+			if i.hash == hash {
+				slot = ss.order.Find(i.seq)
+			}
+			return false
+		})
+	return slot
+}

@@ -1,0 +1,88 @@
+package fsm
+
+import "runtime"
+
+// removeEnded removes what has ended, in the order of removeNext, until budget removals are used up. It returns the
+// removed sessions, and resets the budget that the entry's logins share.
+func (m *Machine) removeEnded(budget int) []EndedSession {
+	s := m.state
+	r := removalRun{budget: budget, backlog: true, done: !s.migration.isServing()}
+	for count := removalsPerLock; !r.done; count += removalsPerLock {
+		m.withWriteLock(func() {
+			for i := 0; i < removalsPerLock && !r.done; i++ {
+				s.removeNext(&r)
+			}
+		})
+		if count%removalsPerYield == 0 {
+			runtime.Gosched() // removal is never urgent, so let other goroutines run
+		}
+	}
+	s.evictionBudget = newEvictionBudget(r.backlog, m.removalsPerEntry)
+	return r.ended
+}
+
+// removalRun is the progress of the removals at the start of an entry.
+type removalRun struct {
+	ended   []EndedSession
+	budget  int  // removals that are left
+	backlog bool // expired or revoked sessions may remain
+	done    bool
+}
+
+// removeNext removes the first of these: an expired session, a revoked session, an expired plain key, an orphan.
+func (s *state) removeNext(r *removalRun) {
+	before := s.sessions.n
+	r.backlog = s.removeNextExpiredSession(r) || s.purgeNextRevoked(r)
+	removed := r.backlog || s.applications.RemoveExpiredKey() || s.users.dropOldestOrphan()
+	r.budget -= max(1, before-s.sessions.n) // delegated sessions count too
+	r.done = !removed || r.budget <= 0
+}
+
+// removeNextExpiredSession removes the session with the earliest deadline, or returns false if that has not passed.
+func (s *state) removeNextExpiredSession(run *removalRun) bool {
+	d, ok := s.policies.nextToExpire()
+	if !ok || d.deadline > s.ClockMS {
+		return false
+	}
+	cause := s.timers.expiriesOf(s.sessions.at(d.slot)).cause()
+	run.ended = append(run.ended, s.newEndedSession(d.slot, d.deadline, cause))
+	s.removeSession(d.slot, cause)
+	return true
+}
+
+// NextDeadlineMS returns the earliest time at which something expires, or false if nothing does. While revoked sessions
+// await removal, it returns the current clock.
+func (m *Machine) NextDeadlineMS() (int64, bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.nextDeadline()
+}
+
+// nextDeadline returns the earliest time at which something expires. This includes grace periods and challenge secrets,
+// so that their secrets are erased without waiting for the next write. Sessions do not expire while a migration or
+// restore keeps the cluster from serving.
+func (s *state) nextDeadline() (int64, bool) {
+	next := forever
+	if at, ok := s.challenges.NextExpiryMS(); ok {
+		next = at
+	}
+	if !s.migration.isServing() {
+		return zeroIfNeverExpires(next), next != forever
+	}
+	if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {
+		return s.ClockMS, true
+	}
+	if d, ok := s.policies.nextToExpire(); ok {
+		next = min(next, d.deadline)
+	}
+	if at, ok := s.applications.NextExpiryMS(); ok {
+		next = min(next, at)
+	}
+	if grace, ok := s.sessions.graces.Min(); ok {
+		next = min(next, grace.ms)
+	}
+	if claims, ok := s.sessions.claimExpiries.Min(); ok {
+		next = min(next, claims.ms)
+	}
+	return zeroIfNeverExpires(next), next != forever
+}
