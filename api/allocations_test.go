@@ -17,7 +17,7 @@ func (d discardWriter) WriteHeader(int)             {}
 // This test limits the API's allocations for the most frequent request, excluding net/http and the service. Every extra
 // allocation makes every page view more expensive.
 func TestCheck_Allocations(t *testing.T) {
-	const limit = 15
+	const limit = 23
 	server, h := benchServer(t)
 	request, err := http.NewRequest("GET", "/v1/session?consistency=local", nil)
 	if err != nil {

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/labstack/echo/v4"
-
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -59,32 +57,6 @@ func benchServer(b testing.TB) (*api.Server, *fixture) {
 	return server, h
 }
 
-// bareEcho returns a plain Echo handler that serves the same JSON from a struct.
-func bareEcho(b *testing.B, like http.Handler, r *http.Request) http.Handler {
-	b.Helper()
-	w := httptest.NewRecorder()
-	like.ServeHTTP(w, r)
-	var resp struct {
-		ID                string         `json:"id"`
-		Number            uint64         `json:"number"`
-		User              string         `json:"user"`
-		Policy            string         `json:"policy"`
-		CreatedAt         string         `json:"created_at"`
-		LastUsedAt        string         `json:"last_used_at"`
-		ExpiresAt         string         `json:"expires_at"`
-		IdleTimeoutS      float64        `json:"idle_timeout_s"`
-		AttributesVersion uint64         `json:"attributes_version"`
-		Roles             []string       `json:"roles"`
-		Attributes        map[string]any `json:"attributes"`
-	}
-	if err := json.Unmarshal(w.Body.Bytes(), &resp); err != nil {
-		b.Fatal(err)
-	}
-	e := echo.New()
-	e.GET("/v1/session", func(c echo.Context) error { return c.JSON(http.StatusOK, &resp) })
-	return e
-}
-
 func checkRequest(key session.Key) *http.Request {
 	r := httptest.NewRequest("GET", "/v1/session?consistency=local", nil)
 	r.Header.Set("Authorization", "Bearer "+key.Reveal())
@@ -119,7 +91,6 @@ func BenchmarkHandler(b *testing.B) {
 		r.Header.Set("Authorization", "Bearer "+h.trusted.Reveal())
 		return r
 	}
-	b.Run("bare echo", run(bareEcho(b, server.Handler(false), check()), check))
 	b.Run("local check", run(server.Handler(false), check))
 	b.Run("create", run(server.Handler(false), login))
 }

@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"regexp"
 	"strings"
@@ -396,5 +397,20 @@ func TestStrings_RoundTrip(t *testing.T) {
 		got.Items,
 	) != 1 {
 		t.Errorf("%s: got %d sessions, want 1", target, len(got.Items))
+	}
+}
+
+// A response has an attribute's canonical bytes. HTML escapes would make it up to six times as long as its limit.
+func TestCheck_ReturnsAttributesVerbatim(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	const attributes = `{"markup":"<b>&</b>","number":18446744073709551615}`
+	h.do(request{method: "PATCH", target: "/v1/session/attributes", body: attributes, key: h.trusted})
+	body, err := io.ReadAll(h.do(request{method: "GET", target: "/v1/session", key: h.trusted}).Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(string(body), `"attributes":`+attributes) {
+		t.Errorf("got %s, want the attributes %s", body, attributes)
 	}
 }

@@ -28,11 +28,8 @@ func ParseID(text string) (ID, error) {
 // String returns the 26-character text form.
 func (id ID) String() string { return idEncoding.EncodeToString(id[:]) }
 
-// AppendTo appends the text form.
-func (id ID) AppendTo(b []byte) []byte { return idEncoding.AppendEncode(b, id[:]) }
-
 // MarshalText implements encoding.TextMarshaler.
-func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
+func (id ID) MarshalText() ([]byte, error) { return idEncoding.AppendEncode(nil, id[:]), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (id *ID) UnmarshalText(text []byte) (err error) {

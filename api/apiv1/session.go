@@ -6,20 +6,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// FromSession returns the model of a session. The server uses a faster encoder, which a test compares with this model.
+// FromSession returns the model of a session.
 func FromSession(s session.Session) Session {
 	return Session{
 		ID: s.ID, Number: s.Number, User: s.User, Policy: s.Policy, Methods: nonNilSlice(s.Methods),
 		CreatedAt: Timestamp(s.CreatedAt), LastUsedAt: Timestamp(s.LastUsedAt), ExpiresAt: Timestamp(s.ExpiresAt),
-		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: IdleTimeoutSeconds(&s), Permanent: s.Permanent, Prompt: s.Prompt,
+		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: idleTimeoutSeconds(&s), Permanent: s.Permanent, Prompt: s.Prompt,
 		ClientIP: s.ClientAddress, UserAgent: s.UserAgent, AttributesVersion: s.AttributesVersion,
 		Application: s.Application, Anonymous: s.Anonymous, Label: s.Label, ParentID: s.Parent, DeviceBound: s.DeviceBound,
 		Audience: string(s.Audience),
 	}
 }
 
-// IdleTimeoutSeconds returns a session's idle_timeout_s: -1 if the session is permanent.
-func IdleTimeoutSeconds(s *session.Session) Seconds {
+// idleTimeoutSeconds returns a session's idle_timeout_s: -1 if the session is permanent.
+func idleTimeoutSeconds(s *session.Session) Seconds {
 	if s.Permanent {
 		return minusOne
 	}

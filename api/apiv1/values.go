@@ -23,7 +23,10 @@ func (t Timestamp) AppendTo(b []byte) []byte {
 }
 
 // MarshalJSON implements json.Marshaler.
-func (t Timestamp) MarshalJSON() ([]byte, error) { return t.AppendTo(nil), nil }
+func (t Timestamp) MarshalJSON() ([]byte, error) {
+	const length = len(`"2006-01-02T15:04:05.000Z"`)
+	return t.AppendTo(make([]byte, 0, length)), nil
+}
 
 // UnmarshalJSON accepts null and any RFC 3339 time, which it converts to UTC.
 func (t *Timestamp) UnmarshalJSON(data []byte) error {

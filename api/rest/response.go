@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"strconv"
@@ -49,18 +50,17 @@ func writeNoContent(c echo.Context, call *contract.Call, meta session.ResponseMe
 	return c.NoContent(http.StatusNoContent)
 }
 
+// writeJSON writes a model of package apiv1. Passing a pointer saves encoding/json a copy of each timestamp and ID.
 func (h *Handler) writeJSON(c echo.Context, status int, model any) error {
-	body, err := json.Marshal(model)
-	if err != nil {
+	buffer := h.Budget.GetBuffer()
+	defer h.Budget.PutBuffer(buffer)
+	body := bytes.NewBuffer(*buffer)
+	encoder := json.NewEncoder(body)
+	encoder.SetEscapeHTML(false) // attribute values keep their canonical form, on which their size limit is based
+	if err := encoder.Encode(model); err != nil {
 		return err
 	}
-	c.Response().Header()[echo.HeaderContentType] = valueJSON
-	return h.Budget.WriteResponse(c, status, body)
-}
-
-// writeBuffer writes JSON from a pooled buffer, and recycles the buffer.
-func (h *Handler) writeBuffer(c echo.Context, status int, buffer *[]byte) error {
-	defer h.Budget.PutBuffer(buffer)
+	*buffer = bytes.TrimSuffix(body.Bytes(), []byte("\n"))
 	c.Response().Header()[echo.HeaderContentType] = valueJSON
 	return h.Budget.WriteResponse(c, status, *buffer)
 }
@@ -68,9 +68,7 @@ func (h *Handler) writeBuffer(c echo.Context, status int, buffer *[]byte) error 
 func (h *Handler) writeCheckResult(c echo.Context, call *contract.Call, checked *session.CheckResult) error {
 	setMetaHeaders(c, call, checked.ResponseMeta)
 	setETag(c, checked.AttributesVersion)
-	buffer := h.Budget.GetBuffer()
-	*buffer = appendCheckResult(*buffer, checked)
-	return h.writeBuffer(c, http.StatusOK, buffer)
+	return h.writeJSON(c, http.StatusOK, new(apiv1.FromCheckResult(*checked)))
 }
 
 // writeIssuedSession writes a session with its key. Status 201 adds the Location header.
@@ -82,7 +80,5 @@ func (h *Handler) writeIssuedSession(
 	if status == http.StatusCreated {
 		c.Response().Header()[echo.HeaderLocation] = []string{"/v1/sessions/" + issued.ID.String()}
 	}
-	buffer := h.Budget.GetBuffer()
-	*buffer = appendIssuedSession(*buffer, issued)
-	return h.writeBuffer(c, status, buffer)
+	return h.writeJSON(c, status, new(apiv1.FromIssuedSession(*issued)))
 }

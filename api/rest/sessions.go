@@ -78,10 +78,7 @@ func (h *Handler) listSessions(c echo.Context, call contract.Call, p apiv1.ListS
 	if err != nil {
 		return err
 	}
-	setMetaHeaders(c, &call, list.ResponseMeta)
-	buffer := h.Budget.GetBuffer()
-	*buffer = appendSessionList(*buffer, &list)
-	return h.writeBuffer(c, http.StatusOK, buffer)
+	return h.writeOK(c, &call, list.ResponseMeta, apiv1.FromSessionList(list))
 }
 
 func (h *Handler) listUserSessions(

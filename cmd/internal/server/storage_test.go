@@ -132,7 +132,8 @@ func TestLocalStorage_SurvivesRestart(t *testing.T) {
 	s = startLocal(t, c)
 	base = "http://" + s.Address()
 	if status, reply := bearer(t, "GET", base+"/v1/session", key); status != http.StatusOK ||
-		!strings.Contains(reply, `"attributes":{},"sealed_attributes":{"credentials":"scott/tiger"}`) {
+		!strings.Contains(reply, `"attributes":{},`) ||
+		!strings.Contains(reply, `"sealed_attributes":{"credentials":"scott/tiger"}`) {
 		t.Errorf("after a restart: %d %s", status, reply)
 	}
 	if status, reply := bearer(t, "DELETE", base+"/v1/session", key); status != http.StatusNoContent {
