@@ -17,7 +17,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -156,22 +155,28 @@ func (rt *router) logAndCountRequest(c echo.Context, requestID string, code sess
 	if !s.config.Logger.Enabled(context.Background(), level) {
 		return
 	}
-	line := requestlog.Line{
-		ID: requestID, Method: methodLabel(r.Method), Route: route, Status: status, Took: elapsed,
-		Address: rt.addresses.ClientAddr(
-			r),
-		Term: s.config.Term, Code: string(code),
+	attrs := make([]slog.Attr, 0, 12) // room for all, so that the slice stays on the stack
+	attrs = append(attrs,
+		slog.String("request_id", requestID),
+		slog.String("method", methodLabel(r.Method)),
+		slog.String("route", route),
+		slog.Int("status", status),
+		slog.Float64("duration_ms", float64(elapsed.Microseconds())/1000),
+	)
+	if address := rt.addresses.ClientAddr(r); address.IsValid() {
+		attrs = append(attrs, slog.String("client_ip", address.String()))
 	}
-	if s.requestLog != nil && level == slog.LevelInfo && m == nil && !rt.operator {
-		s.requestLog.Write(line)
-		return
+	if s.config.Term != nil {
+		attrs = append(attrs, slog.Uint64("term", s.config.Term()))
 	}
-	attrs := line.Attrs()
+	if code != "" {
+		attrs = append(attrs, slog.String("code", string(code)))
+	}
 	if rt.operator {
 		attrs = append(attrs, slog.Bool("operator", true))
 	}
 	attrs = append(attrs, protocolAttrs...)
-	s.config.Logger.LogAttrs(r.Context(), level, requestlog.Message, attrs...)
+	s.config.Logger.LogAttrs(r.Context(), level, "request", attrs...)
 }
 
 // accessLogLevel returns the log level of a request. Health checks and scrapes are logged at Debug.

@@ -19,7 +19,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
-	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/internal/socket"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -34,7 +33,6 @@ type Server struct {
 	cookies      httpx.SessionCookieManager
 	requestIDs   *requestIDGenerator
 	metrics      *metrics
-	requestLog   *requestlog.Writer // nil if the logger does not support the fast path
 	draining     atomic.Bool
 	stopping     context.Context    // canceled when the listeners close
 	connections  *connlimit.Limiter // of the public listeners
@@ -61,7 +59,6 @@ func New(config Config, service rest.Service) (*Server, error) {
 		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies,
 	}
 	s.proxyWarning.started = time.Now()
-	s.requestLog = requestlog.NewWriter(s.config.Logger)
 	var err error
 	if s.tls, err = config.loadTLS(); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 
 // uncheckedStatementDirs are being restructured. The check skips them and their subdirectories.
 var uncheckedStatementDirs = []string{
-	"cmd/internal/cli", "fsm", "internal/requestlog",
+	"cmd/internal/cli", "fsm",
 }
 
 // TestStatements_AreNotPacked checks every hand-written Go file of the repository, whatever its module or build tags.

@@ -264,8 +264,7 @@ func (l *loader) logAndEventSettings() []Setting {
 		{Key: "log.format", Default: "json", value: enumParser("json", "text").bindTo(&c.Log.Format),
 			Help: "Format of the log, which is written to standard error."},
 		{Key: "log.requests", Default: "true", value: boolParser().bindTo(&c.Log.Requests),
-			Help: "Log every request. `false` logs only failed requests, which is cheaper under load. In JSON format, " +
-				"request lines are buffered for up to 50 ms."},
+			Help: "Log every request. `false` logs only failed requests, which is cheaper under load."},
 		{Key: "audit.file", value: stringParser().bindTo(&c.Audit.File),
 			Help: "File of the [audit log](audit.md), with one JSON object per line; `-` is standard output. SIGHUP reopens " +
 				"it. Default: no audit log."},

@@ -19,7 +19,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
-	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -261,7 +260,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		}
 		s.stopped = errors.Join(err, s.node.Shutdown(ctx))
 		s.serving.Wait()
-		requestlog.Flush(s.log)
 	})
 	return s.stopped
 }

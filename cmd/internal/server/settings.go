@@ -8,7 +8,6 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/encryption"
-	"github.com/hydrastore/hydrastore/internal/requestlog"
 )
 
 // ldapAuthenticators creates the authenticators for the configured LDAP directories.
@@ -23,13 +22,13 @@ func ldapAuthenticators(c config.Config) (all []auth.Authenticator, err error) {
 	return all, nil
 }
 
-// NewLogger returns a logger that writes to w as configured. JSON request logs are batched and slightly delayed.
+// NewLogger returns a logger that writes to w as configured.
 func NewLogger(w io.Writer, c config.Log) *slog.Logger {
 	options := &slog.HandlerOptions{Level: c.Level}
 	if c.Format == "text" {
 		return slog.New(slog.NewTextHandler(w, options))
 	}
-	return slog.New(requestlog.NewHandler(w, options))
+	return slog.New(slog.NewJSONHandler(w, options))
 }
 
 func warnIfStorageUnencrypted(log *slog.Logger, keys encryption.Keyring) {
