@@ -1,14 +1,14 @@
 package rest
 
 import (
-	"encoding/json"
-	"fmt"
+	"math"
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
-	"sync"
 	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
@@ -19,6 +19,13 @@ import (
 // maxListElements bounds every array of a request body, before the service validates it.
 const maxListElements = 64
 
+// strictUnmarshalers accept less than the types' own decoders, which the client uses for responses.
+var strictUnmarshalers = json.JoinUnmarshalers(
+	json.UnmarshalFromFunc(unmarshalInt),
+	json.UnmarshalFromFunc(unmarshalSeconds),
+	json.UnmarshalFromFunc(unmarshalAddress),
+)
+
 // decodeRequestModel reads a JSON object into a request model of package apiv1, to which model points. It rejects
 // unknown and repeated members, null, and a missing required member. It checks types only: the service validates the
 // values. The model keeps no reference to body. Errors have session.CodeInvalid or CodeTooLarge, and name the member.
@@ -27,125 +34,105 @@ func decodeRequestModel(body []byte, model any) error {
 		*patch = session.AttributePatch{}
 		return jsonbody.ReadObject(body, collectAttributesInto(*patch))
 	}
-	target := reflect.ValueOf(model).Elem()
-	fields := jsonFieldNamesOf(target.Type())
-	missing := slices.Clone(fields.required)
+	_, missing := jsonbody.MemberNames(reflect.TypeOf(model).Elem())
 	err := jsonbody.ReadObject(body, func(name string, v *jsonbody.Value) error {
 		missing = slices.DeleteFunc(missing, func(required string) bool { return required == name })
-		return fields.decodeField(target, name, v)
+		return checkMember(name, v)
 	})
-	if err == nil && len(missing) > 0 {
+	if err != nil {
+		return err
+	}
+	if err := jsonbody.Unmarshal(body, model, strictUnmarshalers); err != nil {
+		return err
+	}
+	if len(missing) > 0 {
 		return session.Invalid(missing[0], "is needed")
 	}
-	return err
+	return nil
 }
 
-// jsonFieldNames holds the JSON names of a model's fields: all of them in field order, and the required ones.
-type jsonFieldNames struct{ names, required []string }
-
-// fieldCache maps the reflect.Type of a model to its *jsonFieldNames.
-var fieldCache = new(sync.Map)
-
-func jsonFieldNamesOf(t reflect.Type) *jsonFieldNames {
-	if cached, ok := fieldCache.Load(t); ok {
-		return cached.(*jsonFieldNames)
-	}
-	fields := &jsonFieldNames{}
-	for field := range t.Fields() {
-		name, _, optional := strings.Cut(field.Tag.Get("json"), ",omitempty")
-		fields.names = append(fields.names, name)
-		if !optional {
-			fields.required = append(fields.required, name)
+// checkMember rejects what jsonbody.Unmarshal would accept: null, which it takes for the zero value, and too many
+// elements or attributes. An attribute's value may be null.
+func checkMember(name string, v *jsonbody.Value) error {
+	switch v.Kind() {
+	case jsontext.KindBeginArray:
+		return v.ForEachElement(maxListElements, func(element *jsonbody.Value) error {
+			element.Field = v.Field
+			return rejectNull(element)
+		})
+	case jsontext.KindBeginObject:
+		if name == "attributes" || name == "sealed_attributes" {
+			return v.ForEachMember(limitAttributeCount())
 		}
+		return v.ForEachMember(func(_ string, member *jsonbody.Value) error { return rejectNull(member) })
 	}
-	fieldCache.Store(t, fields)
-	return fields
+	return rejectNull(v)
 }
 
-func (f *jsonFieldNames) decodeField(model reflect.Value, name string, v *jsonbody.Value) error {
-	i := slices.Index(f.names, name)
-	if i < 0 {
-		return v.Errorf("unknown member; this body takes %s", strings.Join(f.names, ", "))
+func rejectNull(v *jsonbody.Value) error {
+	if v.Kind() != jsontext.KindNull {
+		return nil
 	}
-	return decodeValue(model.Field(i), v)
+	if _, err := v.Raw(); err != nil { // Kind has seen only the first byte
+		return err
+	}
+	return v.Errorf("must not be null")
 }
 
-func decodeValue(target reflect.Value, v *jsonbody.Value) (err error) {
-	switch to := target.Addr().Interface().(type) {
-	case *bool:
-		*to, err = v.Boolean()
-	case *int:
-		*to, err = v.Int()
-	case *int64:
-		*to, err = v.Int64()
-	case *uint64:
-		n, err := v.Int64()
-		*to = uint64(n)
-		if n < 0 {
-			return v.Errorf("is out of range")
+// limitAttributeCount stops reading at session.MaxAttributes.
+func limitAttributeCount() func(string, *jsonbody.Value) error {
+	count := 0
+	return func(string, *jsonbody.Value) error {
+		count++
+		if count > session.MaxAttributes {
+			return contract.ErrTooManyAttributes()
 		}
-		return err
-	case *apiv1.Seconds:
-		*(*time.Duration)(to), err = v.Seconds()
-	case *session.Attributes:
-		*to = session.Attributes{}
-		err = v.ForEachMember(collectAttributesInto(*to))
-	case *netip.Addr:
-		*to, err = parseString(v, parseAddress)
-	case *session.ID:
-		*to, err = parseString(v, parseID)
-	default:
-		err = decodeByKind(target, v)
+		return nil
 	}
-	return err
-}
-
-func decodeByKind(target reflect.Value, v *jsonbody.Value) error {
-	switch target.Kind() {
-	case reflect.String:
-		text, err := v.Text()
-		target.SetString(text)
-		return err
-	case reflect.Slice: // of strings
-		texts, err := v.Strings(maxListElements)
-		target.Set(reflect.MakeSlice(target.Type(), len(texts), len(texts)))
-		for i, text := range texts {
-			target.Index(i).SetString(text)
-		}
-		return err
-	case reflect.Pointer:
-		target.Set(reflect.New(target.Type().Elem()))
-		return decodeValue(target.Elem(), v)
-	case reflect.Struct:
-		fields := jsonFieldNamesOf(target.Type())
-		return v.ForEachMember(func(name string, v *jsonbody.Value) error { return fields.decodeField(target, name, v) })
-	}
-	return fmt.Errorf("decode %s: unsupported type %s", v.Field, target.Type())
-}
-
-func parseString[T any](v *jsonbody.Value, parse func(field, text string) (T, error)) (parsed T, err error) {
-	text, err := v.Text()
-	if err != nil {
-		return parsed, err
-	}
-	return parse(v.Field, text)
-}
-
-func parseID(field, text string) (session.ID, error) {
-	id, err := session.ParseID(text)
-	if err != nil {
-		return id, session.Invalid(field, "must be the id of a session")
-	}
-	return id, nil
 }
 
 // collectAttributesInto stores attributes one by one. It stops reading at session.MaxAttributes.
-func collectAttributesInto(all map[string]json.RawMessage) func(string, *jsonbody.Value) error {
+func collectAttributesInto(patch session.AttributePatch) func(string, *jsonbody.Value) error {
 	return func(name string, v *jsonbody.Value) (err error) {
-		if len(all) == session.MaxAttributes {
+		if len(patch) == session.MaxAttributes {
 			return contract.ErrTooManyAttributes()
 		}
-		all[name], err = v.Raw()
+		patch[name], err = v.Raw()
 		return err
 	}
+}
+
+// unmarshalInt accepts 32 bits, on every platform.
+func unmarshalInt(d *jsontext.Decoder, to *int) error {
+	var n int32
+	err := json.UnmarshalDecode(d, &n)
+	*to = int(n)
+	return err
+}
+
+// unmarshalSeconds rejects the values that apiv1.Seconds would clamp or round.
+func unmarshalSeconds(d *jsontext.Decoder, to *apiv1.Seconds) error {
+	var seconds float64
+	if err := json.UnmarshalDecode(d, &seconds); err != nil {
+		return err
+	}
+	const limit = math.MaxInt64 / float64(time.Second) / 2
+	if math.Abs(seconds) > limit {
+		return session.Errorf(session.CodeInvalid, "is out of range")
+	}
+	ms := math.Round(seconds * 1000)
+	if math.Abs(ms-seconds*1000) > 1e-6*max(1, math.Abs(ms)) {
+		return session.Errorf(session.CodeInvalid, "must be a whole number of milliseconds")
+	}
+	*to = apiv1.SecondsFromFloat(seconds)
+	return nil
+}
+
+func unmarshalAddress(d *jsontext.Decoder, to *netip.Addr) (err error) {
+	var text string
+	if err := json.UnmarshalDecode(d, &text); err != nil {
+		return err
+	}
+	*to, err = parseAddress("", text)
+	return err
 }

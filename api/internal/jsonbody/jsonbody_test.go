@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
@@ -66,7 +65,7 @@ func TestErrors_Positions(t *testing.T) {
 
 func TestValues(t *testing.T) {
 	t.Parallel()
-	const body = ` {"text":"a\"\\\/\b\f\n\r\tä\u00e4\ud83d\ude42","yes":true,"no":false,"half":0.5,"ms":1.001,"exp":1e2,"list":["a","\u0062"],"none":[],"in":{"x":{"y":[1,{}]}}} `
+	const body = ` {"text":"a\"\\\/\b\f\n\r\tä\u00e4\ud83d\ude42","yes":true,"no":false,"int":-12,"list":["a","\u0062"],"none":[],"in":{"x":{"y":[1,{}]}}} `
 	got := map[string]any{}
 	err := jsonbody.ReadObject([]byte(body), func(name string, v *jsonbody.Value) (err error) {
 		switch name {
@@ -74,8 +73,8 @@ func TestValues(t *testing.T) {
 			got[name], err = v.Text()
 		case "yes", "no":
 			got[name], err = v.Boolean()
-		case "half", "ms", "exp":
-			got[name], err = v.Seconds()
+		case "int":
+			got[name], err = v.Int()
 		case "list", "none":
 			var list []string
 			list, err = v.Strings(2)
@@ -92,8 +91,8 @@ func TestValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]any{"text": "a\"\\/\b\f\n\r\tää🙂", "yes": true, "no": false, "half": 500 * time.Millisecond,
-		"ms": 1001 * time.Millisecond, "exp": 100 * time.Second, "list": "2 [a b]", "none": "0 []", "in.x": `{"y":[1,{}]}`}
+	want := map[string]any{"text": "a\"\\/\b\f\n\r\tää🙂", "yes": true, "no": false, "int": -12,
+		"list": "2 [a b]", "none": "0 []", "in.x": `{"y":[1,{}]}`}
 	for name, value := range want {
 		if got[name] != value {
 			t.Errorf("%s: got %#v, want %#v", name, got[name], value)
@@ -156,7 +155,7 @@ func FuzzReadObject(f *testing.F) {
 					t.Errorf("text %q, encoding/json has %q, %v", text, same, err)
 				}
 			}
-			_, _ = v.Seconds()
+			_, _ = v.Int()
 			_, _ = v.Strings(3)
 			return nil
 		})

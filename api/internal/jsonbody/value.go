@@ -3,9 +3,7 @@ package jsonbody
 import (
 	"bytes"
 	"encoding/json"
-	"math"
 	"strconv"
-	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -97,45 +95,17 @@ func (v *Value) Boolean() (bool, error) {
 
 // Int returns the value as a 32-bit integer. Fractions and exponents are rejected.
 func (v *Value) Int() (int, error) {
-	n, err := v.parseInt(32)
-	return int(n), err
-}
-
-// Int64 is like Int, for 64 bits.
-func (v *Value) Int64() (int64, error) { return v.parseInt(64) }
-
-func (v *Value) parseInt(bits int) (int64, error) {
 	if err := v.readToEnd(); err != nil {
 		return 0, err
 	}
 	if v.Kind() != jsontext.KindNumber || bytes.ContainsAny(v.rawBytes(), ".eE") {
 		return 0, v.Errorf("must be a whole number")
 	}
-	n, err := strconv.ParseInt(string(v.rawBytes()), 10, bits)
+	n, err := strconv.ParseInt(string(v.rawBytes()), 10, 32)
 	if err != nil {
 		return 0, v.Errorf("is out of range")
 	}
-	return n, nil
-}
-
-// Seconds returns a number of seconds as a duration. It must be a whole number of milliseconds.
-func (v *Value) Seconds() (time.Duration, error) {
-	if err := v.readToEnd(); err != nil {
-		return 0, err
-	}
-	number, err := strconv.ParseFloat(string(v.rawBytes()), 64)
-	const limit = math.MaxInt64 / float64(time.Second) / 2
-	switch {
-	case v.Kind() != jsontext.KindNumber:
-		return 0, v.Errorf("must be a number of seconds")
-	case err != nil || math.Abs(number) > limit:
-		return 0, v.Errorf("is out of range")
-	}
-	ms := math.Round(number * 1000)
-	if math.Abs(ms-number*1000) > 1e-6*math.Max(1, math.Abs(ms)) {
-		return 0, v.Errorf("must be a whole number of milliseconds")
-	}
-	return time.Duration(ms) * time.Millisecond, nil
+	return int(n), nil
 }
 
 // Strings returns an array of at most limit strings.
