@@ -29,7 +29,7 @@ x-environment: &environment
   HYDRASTORE_PROTOCOLS_REDIS_LISTEN: :8703
   # To see a user's history: docker compose exec hydrastore1 hydrastore audit --of-user NAME
   HYDRASTORE_AUDIT_FILE: /var/lib/hydrastore/audit.log
-  HYDRASTORE_AUDIT_MAX_MIB: "1024"
+  HYDRASTORE_AUDIT_MAX_SIZE: 1GiB
   # the Compose network, from which HAProxy connects
   HYDRASTORE_API_TRUSTED_PROXIES: 172.30.86.0/24
 

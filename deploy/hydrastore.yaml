@@ -10,7 +10,7 @@ node:
 # Second factors also need encryption.passphrase, the same on all nodes.
 encryption: {keys_file: /etc/hydrastore/encryption.keys}
 
-audit: {file: /var/lib/hydrastore/audit.log, max_mib: 1024}
+audit: {file: /var/lib/hydrastore/audit.log, max_size: 1GiB}
 
 # To serve other machines. Without api.tls, put a load balancer with TLS in front.
 # api:

@@ -142,7 +142,8 @@ func TestPowerLoss_AllNodes(t *testing.T) {
 func testPowerLoss(t *testing.T, store string) {
 	c := &cluster{t: t, dir: shortDir(t), changes: func(_ int, settings fields) {
 		settings["node"].(fields)["log_store"] = store
-		settings["limits"].(fields)["attribute_kib"], settings["limits"].(fields)["attributes_kib"] = 64, 128
+		settings["limits"].(fields)["attribute_value"] = "64KiB"
+		settings["limits"].(fields)["total_attributes"] = "128KiB"
 	}}
 	var disks []*loopDisk
 	for i := range 3 {

@@ -104,7 +104,7 @@ func newSoak(t *testing.T) *soak {
 	t.Helper()
 	s := &soak{cluster: &cluster{t: t, dir: shortDir(t), redis: true, changes: func(i int, settings fields) {
 		withCookie(i, settings)
-		settings["events"] = fields{"memory_mib": 1} // full after a few minutes
+		settings["events"] = fields{"memory": "1MiB"} // full after a few minutes
 	}}}
 	s.bootstrap(3)
 	s.admin = s.cluster.admin()

@@ -25,10 +25,11 @@ func DefaultAttributeLimits() AttributeLimits {
 func (l AttributeLimits) Validate() error {
 	switch {
 	case l.Bytes < DefaultAttributeBytes || l.Bytes > MaxAttributeBytes:
-		return session.Invalid("limits.attribute_kib", "must be from %d to %d", DefaultAttributeBytes>>10,
-			MaxAttributeBytes>>10)
+		return session.Invalid("limits.attribute_value", "must be from %dKiB to %dKiB",
+			DefaultAttributeBytes>>10, MaxAttributeBytes>>10)
 	case l.TotalBytes < max(DefaultAttributesBytes, l.Bytes) || l.TotalBytes > MaxAttributesBytes:
-		return session.Invalid("limits.attributes_kib", "must be from %d to %d, and no less than limits.attribute_kib",
+		return session.Invalid("limits.total_attributes",
+			"must be from %dKiB to %dKiB, and no less than limits.attribute_value",
 			DefaultAttributesBytes>>10, MaxAttributesBytes>>10)
 	}
 	return nil
@@ -68,7 +69,7 @@ func CanonicalPatch(p session.AttributePatch, l AttributeLimits) (session.Attrib
 	}
 	if total > l.TotalBytes {
 		return nil, session.TooLarge("attributes", "names and values have at most %d bytes together, these have %d; "+
-			"limits.attributes_kib raises that", l.TotalBytes, total)
+			"limits.total_attributes raises that", l.TotalBytes, total)
 	}
 	return out, nil
 }
@@ -139,7 +140,8 @@ func canonicalValue(name string, value json.RawMessage, maxSize int) (json.RawMe
 
 func errAttributeTooLarge(name string, bytes, maxSize int) *session.Error {
 	return session.TooLarge(
-		"attributes."+truncateForError(name), "a value has at most %d bytes, this has %d; limits.attribute_kib raises that",
+		"attributes."+truncateForError(name),
+		"a value has at most %d bytes, this has %d; limits.attribute_value raises that",
 		maxSize, bytes,
 	)
 }
@@ -170,7 +172,7 @@ func checkDepth(name string, value []byte) error {
 // errSealedValueTooLarge rejects a value that is too long to be sealed.
 func errSealedValueTooLarge(bytes, maxSize int) *session.Error {
 	return session.TooLarge(
-		"sealed_attributes", "a sealed value has at most %d bytes, this has %d; limits.attribute_kib raises that",
+		"sealed_attributes", "a sealed value has at most %d bytes, this has %d; limits.attribute_value raises that",
 		maxSize, bytes,
 	)
 }

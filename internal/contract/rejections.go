@@ -137,7 +137,7 @@ func ErrTooManyAttributes() *session.Error {
 func ErrAttributeQuotaExceeded(maxBytes int) *session.Error {
 	return session.TooLarge("attributes",
 		"a session has at most %d attributes with %d bytes in all; delete some first, or raise "+
-			"limits.attributes_kib", session.MaxAttributes, maxBytes)
+			"limits.total_attributes", session.MaxAttributes, maxBytes)
 }
 
 // ErrListOthersForbidden rejects listing other users' sessions.

@@ -19,7 +19,7 @@ func (l *Log) rotate() {
 	}
 	if err := errors.Join(shiftRotatedFiles(l.config.File), l.sink.reopen(), l.flush()); err != nil {
 		l.config.Logger.Error(
-			"the audit log exceeds audit.max_mib because its file cannot be rotated; retrying",
+			"the audit log exceeds audit.max_size because its file cannot be rotated; retrying",
 			slog.String("file", l.config.File),
 			slog.Any("error", err),
 		)

@@ -100,7 +100,7 @@ func TestExamples_EnableAuditLog(t *testing.T) {
 				continue
 			}
 			examples++
-			if !regexp.MustCompile(`(?m)^audit: \{file: .*max_mib: `).MatchString(block) {
+			if !regexp.MustCompile(`(?m)^audit: \{file: .*max_size: `).MatchString(block) {
 				t.Errorf("%s has a node configuration without an audit log:\n%s", page, block)
 			}
 		}

@@ -75,7 +75,7 @@ func TestLoad_Errors(t *testing.T) {
 		{
 			name: "nothing near in a section",
 			yaml: "audit: {frobnicate: 1}",
-			want: []string{"audit.frobnicate: there is no such setting (audit has file, max_mib, nodes)"},
+			want: []string{"audit.frobnicate: there is no such setting (audit has file, max_size, nodes)"},
 		},
 		{
 			name: "repeated key",
@@ -101,13 +101,23 @@ func TestLoad_Errors(t *testing.T) {
 		},
 		{
 			name: "attributes too long",
-			yaml: "limits: {attribute_kib: 65}",
-			want: []string{"limits.attribute_kib: a number from 4 to 64"},
+			yaml: "limits: {attribute_value: 65KiB}",
+			want: []string{"limits.attribute_value: a size from 4KiB to 64KiB"},
 		},
 		{
 			name: "one attribute longer than all",
-			yaml: "limits: {attribute_kib: 64}",
-			want: []string{"limits.attributes_kib: must be from 16 to 128, and no less"},
+			yaml: "limits: {attribute_value: 64KiB}",
+			want: []string{"limits.total_attributes: must be from 16KiB to 128KiB, and no less"},
+		},
+		{
+			name: "size without a unit",
+			yaml: "audit: {file: audit.log, max_size: 1024}",
+			want: []string{"audit.max_size: a size in KiB, MiB or GiB is needed here"},
+		},
+		{
+			name: "event buffer too small",
+			yaml: "events: {memory: 512KiB}",
+			want: []string{"events.memory: a size from 1MiB to 4GiB is needed here, this is 512KiB"},
 		},
 		{
 			name: "throttle window too long",

@@ -26,6 +26,8 @@ const (
 	maxKeysFile     = 64 << 10 // bytes
 	maxPasswordFile = 4 << 10  // bytes
 	maxGossipKeys   = 16
+
+	maxAuditBytes int64 = 1 << 46
 )
 
 var (
@@ -224,9 +226,6 @@ func (l *loader) loginThrottleSettings() []Setting {
 
 func (l *loader) limitSettings() []Setting {
 	c := &l.config
-	kib := func(lo, hi int, target *int) settingBinding {
-		return bindIntTimesUnit(intRangeParser(lo>>10, hi>>10), 1<<10, target)
-	}
 	return []Setting{
 		{Key: "limits.request_timeout", Default: "5s",
 			value: durationRangeParser(100*time.Millisecond, time.Minute).bindTo(&c.RequestTimeout),
@@ -235,13 +234,14 @@ func (l *loader) limitSettings() []Setting {
 		{Key: "limits.max_stale", Default: "5s",
 			value: durationRangeParser(100*time.Millisecond, 24*time.Hour).bindTo(&c.MaxStale),
 			Help:  "Maximum staleness of a read with `consistency=local`."},
-		{Key: "limits.attribute_kib", Default: "4",
-			value: kib(contract.DefaultAttributeBytes, contract.MaxAttributeBytes, &c.Attributes.Bytes),
-			Help: "Maximum size of one session attribute, in KiB; 33 bytes less if it is sealed. Tokens of identity " +
-				"providers often exceed 4 KiB."},
-		{Key: "limits.attributes_kib", Default: "16",
-			value: kib(contract.DefaultAttributesBytes, contract.MaxAttributesBytes, &c.Attributes.TotalBytes),
-			Help: "Maximum total size of a session's attributes, and of a user's preferences, in KiB. Every node keeps all " +
+		{Key: "limits.attribute_value", Default: "4KiB",
+			value: sizeRangeParser(contract.DefaultAttributeBytes, contract.MaxAttributeBytes).bindTo(&c.Attributes.Bytes),
+			Help: "Maximum size of one session attribute; 33 bytes less if it is sealed. Tokens of identity providers often " +
+				"exceed 4 KiB."},
+		{Key: "limits.total_attributes", Default: "16KiB",
+			value: sizeRangeParser(contract.DefaultAttributesBytes, contract.MaxAttributesBytes).
+				bindTo(&c.Attributes.TotalBytes),
+			Help: "Maximum total size of a session's attributes, and of a user's preferences. Every node keeps all " +
 				"sessions in memory. Must be the same on all nodes."},
 		{Key: "limits.application_value", Default: "4MiB",
 			value: sizeRangeParser(1<<10, contract.MaxApplicationValueBytes).bindTo(&c.ApplicationValueBytes),
@@ -272,13 +272,13 @@ func (l *loader) logAndEventSettings() []Setting {
 			value: enumParser("all", "leader").bindTo(&c.Audit.Nodes),
 			Help: "`all`: every node with an `audit.file` writes every record. `leader`: each record is written once, by " +
 				"the node that was the leader at the time of the change."},
-		{Key: "audit.max_mib", Default: "0", value: bindIntTimesUnit(intRangeParser(0, 1<<30), 1<<20, &c.Audit.MaxBytes),
-			Help: "Approximate maximum size of the audit log, in MiB. The node rotates the file and keeps 8 files. " +
+		{Key: "audit.max_size", Default: "0",
+			value: parserAllowingZero(sizeRangeParser(1<<20, maxAuditBytes)).bindTo(&c.Audit.MaxBytes),
+			Help: "Approximate maximum size of the audit log, such as `1GiB`. The node rotates the file and keeps 8 files. " +
 				"0: unlimited; rotate the file externally."},
-		{Key: "events.memory_mib", Default: "16",
-			value: bindIntTimesUnit(intRangeParser(1, 4096), 1<<20, &c.Limits.EventBytes),
-			Help: "Size of the buffer of recent [events](events.md), in MiB; 16 MiB hold about 100,000 events. A larger " +
-				"buffer lets subscribers resume after a longer disconnection."},
+		{Key: "events.memory", Default: "16MiB", value: sizeRangeParser(1<<20, 4<<30).bindTo(&c.Limits.EventBytes),
+			Help: "Size of the buffer of recent [events](events.md); 16 MiB hold about 100,000 events. A larger buffer " +
+				"lets subscribers resume after a longer disconnection."},
 		{Key: "webhook.url",
 			value: stringParser().withValidation(skipEmptyString(webhook.ValidateURL)).bindTo(&c.Webhook.URL),
 			Help: "URL that receives [events](events.md#webhooks): https, or http on a loopback address. Must be the same " +

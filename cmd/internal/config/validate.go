@@ -172,7 +172,7 @@ func (l *loader) validateLimits() {
 		}
 	}
 	if c.Audit.MaxBytes > 0 && !c.Audit.WritesToFile() {
-		l.addProblem("audit.max_mib", "limits the file of audit.file: set that too, and give 0 or more here")
+		l.addProblem("audit.max_size", "limits the file of audit.file: set that to a file, or remove this setting")
 	}
 }
 

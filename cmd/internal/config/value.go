@@ -138,9 +138,12 @@ func intRangeParser(lo, hi int) valueParser[int] {
 	return withRangeCheck(intParser(), "a number", lo, hi, strconv.Itoa)
 }
 
-// bindIntTimesUnit binds an integer to a variable with a smaller unit: it stores n × unit.
-func bindIntTimesUnit[T ~int | ~int64 | ~uint32](p valueParser[int], unit T, target *T) settingBinding {
-	return p.bindFunc(func(n int) error { *target = T(n) * unit; return nil })
+// bindUint32 binds an integer whose range fits into a uint32.
+func bindUint32(p valueParser[int], target *uint32) settingBinding {
+	return p.bindFunc(func(n int) error {
+		*target = uint32(n)
+		return nil
+	})
 }
 
 func durationParser() valueParser[time.Duration] {

@@ -128,7 +128,7 @@ func limitsTable() string {
 		{
 			"Attributes of a session",
 			fmt.Sprintf(
-				"%d, in all %s; `limits.attributes_kib` raises that to %s",
+				"%d, in all %s; `limits.total_attributes` raises that to %s",
 				session.MaxAttributes,
 				size(contract.DefaultAttributesBytes),
 				size(contract.MaxAttributesBytes),
@@ -137,7 +137,7 @@ func limitsTable() string {
 		{
 			"Name, value, nesting of an attribute",
 			fmt.Sprintf(
-				"%s, %s, %d levels; `limits.attribute_kib` raises the value to %s",
+				"%s, %s, %d levels; `limits.attribute_value` raises the value to %s",
 				size(
 					session.MaxAttributeNameBytes,
 				),

@@ -352,7 +352,9 @@ func TestStart_Errors(t *testing.T) {
 // 64 KiB values need a larger body limit than 4 KiB values.
 func TestAPI_AcceptsLargeAttributes(t *testing.T) {
 	t.Parallel()
-	c := settingsIn(t, newDataDir(t), map[string]string{"limits.attribute_kib": "64", "limits.attributes_kib": "128"})
+	c := settingsIn(t, newDataDir(t), map[string]string{
+		"limits.attribute_value": "64KiB", "limits.total_attributes": "128KiB",
+	})
 	s, err := server.Start(
 		t.Context(),
 		server.Options{Config: c, AdminPassword: adminPassword, Logger: slog.New(slog.DiscardHandler), Fatal: fatal(t)},
