@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,11 +18,11 @@ func (l *loader) authenticatorSettings() []Setting {
 				"`openldap`, `microsoft` (or `ldap`). Must be the same on all nodes."},
 		// The lower bound of 7 MiB is the minimum in OWASP's Password Storage Cheat Sheet, which pairs it with five
 		// iterations.
-		{Key: "authenticator.local.argon2_memory_kib", Default: "19456",
+		{Key: "authenticator.local.argon2_memory_kib", Default: fmt.Sprint(hashing.MemoryKiB),
 			value: bindUint32(intRangeParser(7<<10, 1<<20), &hashing.MemoryKiB),
 			Help: "Memory cost of a new password hash, in KiB. More makes offline guessing and each login more expensive. " +
 				"Weaker hashes are upgraded at the next login."},
-		{Key: "authenticator.local.argon2_iterations", Default: "2",
+		{Key: "authenticator.local.argon2_iterations", Default: fmt.Sprint(hashing.Iterations),
 			value: bindUint32(intRangeParser(1, 64), &hashing.Iterations),
 			Help:  "Time cost of a new password hash: the number of passes over that memory."},
 

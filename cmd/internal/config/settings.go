@@ -42,11 +42,11 @@ func (l *loader) nodeSettings() []Setting {
 			Help: "Name of the node in logs and member lists. Default: the host name."},
 		{Key: "node.data_dir", Default: "data", value: stringParser().withValidation(checkDir).bindTo(&c.Dir),
 			Help: "Directory for the log, the snapshots and the node's identity. Each node needs its own."},
-		{Key: "node.log_store", Default: "boltdb", value: enumParser("boltdb", "wal").bindTo(&c.LogStore),
+		{Key: "node.log_store", Default: c.LogStore, value: enumParser("boltdb", "wal").bindTo(&c.LogStore),
 			backends: []string{BackendRaft, BackendLocal},
 			Help: "Storage engine of the Raft log. `wal` uses segment files and fewer fsync calls, but is less mature. " +
 				"It cannot be changed for an existing data directory."},
-		{Key: "cluster.name", Default: "hydrastore",
+		{Key: "cluster.name", Default: c.ClusterName,
 			value: stringParser().withValidation(validateNodeOrClusterName).bindTo(&c.ClusterName),
 			Help:  "Name of the cluster, which the peer certificates must contain. Must be the same on all nodes."},
 		{Key: "policies", value: settingBinding{"policies", l.parsePolicies},
@@ -111,20 +111,22 @@ func (l *loader) apiSettings() []Setting {
 		{Key: "api.proxy_protocol", Default: "false", value: boolParser().bindTo(&a.ProxyProtocol),
 			Help: "Require a PROXY protocol v2 header (HAProxy: `send-proxy-v2`) on connections from `api.trusted_proxies`. " +
 				"Other connections must not send one."},
-		{Key: "api.drain_delay", Default: "2s", value: durationRangeParser(0, 5*time.Minute).bindTo(&a.DrainDelay),
+		{Key: "api.drain_delay", Default: formatDuration(a.DrainDelay),
+			value: durationRangeParser(0, 5*time.Minute).bindTo(&a.DrainDelay),
 			Help: "How long `/readyz` fails after SIGTERM before connections are closed. Set it to at least the load " +
 				"balancer's check interval times its failure threshold (`fall`)."},
-		{Key: "api.max_connections", Default: "16384", value: intRangeParser(1, 1_000_000).bindTo(&a.MaxConnections),
+		{Key: "api.max_connections", Default: strconv.Itoa(a.MaxConnections),
+			value: intRangeParser(1, 1_000_000).bindTo(&a.MaxConnections),
 			Help: "Maximum number of HTTP connections. At the limit, a new connection evicts the longest idle one. The node " +
 				"lowers the limit, and logs that, if it lacks the file descriptors or 256 KiB of memory per connection."},
-		{Key: "api.max_connections_per_network", Default: "4096",
+		{Key: "api.max_connections_per_network", Default: strconv.Itoa(a.MaxConnectionsPerNetwork),
 			value: intRangeParser(0, 1_000_000).bindTo(&a.MaxConnectionsPerNetwork),
 			Help: "Maximum number of connections from one subnet (IPv4 /24, IPv6 /48). `api.trusted_proxies` are exempt. " +
 				"0: unlimited."},
 		{Key: "api.cookie.name", DevDefault: "session",
 			value: stringParser().withValidation(skipEmptyString(checkCookieName)).bindTo(&a.CookieName),
 			Help:  "Also accept session keys from the cookie with this name, prefixed with `__Host-`. Default: no cookies."},
-		{Key: "api.cookie.device_max_age", Default: "5m",
+		{Key: "api.cookie.device_max_age", Default: formatDuration(c.DeviceCookie),
 			value: durationRangeParser(contract.MinDeviceCookie, contract.MaxDeviceCookie).bindTo(&c.DeviceCookie),
 			Help: "Lifetime of the cookie of a device-bound session; the browser then signs a challenge to renew it. " +
 				"Browsers allow about six signatures in nine minutes, so less than 5m can log users out."},
@@ -158,7 +160,7 @@ func (l *loader) clusterSettings() []Setting {
 	listen, advertise := stringParser().withValidation(checkListenAddress), stringParser().withValidation(
 		skipEmptyString(checkDialAddress))
 	return restrictToStorageBackends([]string{BackendRaft}, []Setting{
-		{Key: "peer.listen", Default: "127.0.0.1:8701", value: listen.bindTo(&c.PeerListen),
+		{Key: "peer.listen", Default: c.PeerListen, value: listen.bindTo(&c.PeerListen),
 			Help: "Listen address for Raft and RPC between nodes (TCP)."},
 		{Key: "peer.advertise", value: advertise.bindTo(&c.PeerAdvertise),
 			Help: "host:port at which other nodes reach this node. Default: `peer.listen`. Required if that listens on all " +
@@ -170,7 +172,7 @@ func (l *loader) clusterSettings() []Setting {
 			Help: "PEM certificate of this node. One SAN must be `node.` followed by `cluster.name`."},
 		{Key: "peer.tls.key_file", SecretFile: true, value: stringParser().bindTo(&l.peerTLS.Key),
 			Help: "PEM private key of the peer certificate."},
-		{Key: "gossip.listen", Default: "127.0.0.1:8702", value: listen.bindTo(&c.GossipListen),
+		{Key: "gossip.listen", Default: c.GossipListen, value: listen.bindTo(&c.GossipListen),
 			Help: "Listen address for failure detection (UDP and TCP)."},
 		{Key: "gossip.advertise", value: advertise.bindTo(&c.GossipAdvertise),
 			Help: "host:port at which other nodes reach the gossip port. Default: `gossip.listen`, with the host of " +
@@ -191,10 +193,10 @@ func (l *loader) clusterSettings() []Setting {
 		{Key: "cluster.leave_on_shutdown", Default: "false", value: boolParser().bindTo(&c.LeaveOnShutdown),
 			Help: "Leave the cluster on SIGTERM, unless fewer than three voters would remain, so that scaling down needs no " +
 				"`cluster remove`. The node rejoins with its data at its next start."},
-		{Key: "cluster.dead_after", Default: "72h",
+		{Key: "cluster.dead_after", Default: formatDuration(c.DeadAfter),
 			value: parserAllowingZero(durationRangeParser(time.Minute, 10*365*24*time.Hour)).bindTo(&c.DeadAfter),
 			Help:  "Remove a server that has been unreachable for this long, if a quorum remains. 0: never."},
-		{Key: "cluster.heartbeat_timeout", Default: "500ms",
+		{Key: "cluster.heartbeat_timeout", Default: formatDuration(c.ElectionTimeout),
 			value: durationRangeParser(50*time.Millisecond, 30*time.Second).bindTo(&c.ElectionTimeout),
 			Help: "How long followers wait for the leader before they start an election. Lower values fail over faster " +
 				"(p95: 1.3 s with 500ms, 2.7 s with 1s); higher values tolerate slower disks and networks. Must be the same " +
@@ -205,20 +207,24 @@ func (l *loader) clusterSettings() []Setting {
 func (l *loader) loginThrottleSettings() []Setting {
 	t := &l.config.Throttle
 	return []Setting{
-		{Key: "throttle.window", Default: "5m",
+		{Key: "throttle.window", Default: formatDuration(t.Window),
 			value: durationRangeParser(time.Second, contract.MaxAttemptWindow).bindTo(&t.Window),
 			Help: "Period over which the allowance of password attempts refills at a constant rate. Only failed attempts " +
 				"count, across all nodes. A longer window slows down guessing, and also users who forgot their password."},
-		{Key: "throttle.per_user", Default: "10", value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerUser),
+		{Key: "throttle.per_user", Default: strconv.Itoa(t.PerUser),
+			value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerUser),
 			Help: "Failed attempts per window for one user from one address (IPv6: one /64). Further attempts get 429 until " +
 				"one is refilled (by default, in 30 s). A subnet (IPv4 /24, IPv6 /48) has three times as many. 0: unlimited."},
-		{Key: "throttle.per_address", Default: "100", value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerAddress),
+		{Key: "throttle.per_address", Default: strconv.Itoa(t.PerAddress),
+			value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerAddress),
 			Help: "Failed attempts per window from one address, for all users. A subnet has three times as many. Raise it if " +
 				"many users share an address, or an application logs users in without `client_ip`. 0: unlimited."},
-		{Key: "throttle.per_account", Default: "100", value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerAccount),
+		{Key: "throttle.per_account", Default: strconv.Itoa(t.PerAccount),
+			value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerAccount),
 			Help: "Failed attempts per hour for one user from all new networks together. Networks from which the user has " +
 				"logged in within 30 days are exempt, so an attacker cannot lock the user out of them. 0: unlimited."},
-		{Key: "throttle.per_node", Default: "256", value: intRangeParser(1, contract.MaxAttempts).bindTo(&t.PerNode),
+		{Key: "throttle.per_node", Default: strconv.Itoa(t.PerNode),
+			value: intRangeParser(1, contract.MaxAttempts).bindTo(&t.PerNode),
 			Help: "Maximum number of queued password checks on this node; further ones get 503. Subnets are served " +
 				"round-robin. Half of the queue is reserved for networks with a successful login in the last 30 days."},
 	}
@@ -227,23 +233,23 @@ func (l *loader) loginThrottleSettings() []Setting {
 func (l *loader) limitSettings() []Setting {
 	c := &l.config
 	return []Setting{
-		{Key: "limits.request_timeout", Default: "5s",
+		{Key: "limits.request_timeout", Default: formatDuration(c.RequestTimeout),
 			value: durationRangeParser(100*time.Millisecond, time.Minute).bindTo(&c.RequestTimeout),
 			Help: "How long a request may wait, including for a leader election, before it fails with 503 or 504. " +
 				"A Redis command waits four fifths of it, so that its error arrives before a client's 5 s timeout."},
-		{Key: "limits.max_stale", Default: "5s",
+		{Key: "limits.max_stale", Default: formatDuration(c.MaxStale),
 			value: durationRangeParser(100*time.Millisecond, 24*time.Hour).bindTo(&c.MaxStale),
 			Help:  "Maximum staleness of a read with `consistency=local`."},
-		{Key: "limits.attribute_value", Default: "4KiB",
+		{Key: "limits.attribute_value", Default: formatSize(c.Attributes.Bytes),
 			value: sizeRangeParser(contract.DefaultAttributeBytes, contract.MaxAttributeBytes).bindTo(&c.Attributes.Bytes),
 			Help: "Maximum size of one session attribute; 33 bytes less if it is sealed. Tokens of identity providers often " +
 				"exceed 4 KiB."},
-		{Key: "limits.total_attributes", Default: "16KiB",
+		{Key: "limits.total_attributes", Default: formatSize(c.Attributes.TotalBytes),
 			value: sizeRangeParser(contract.DefaultAttributesBytes, contract.MaxAttributesBytes).
 				bindTo(&c.Attributes.TotalBytes),
 			Help: "Maximum total size of a session's attributes, and of a user's preferences. Every node keeps all " +
 				"sessions in memory. Must be the same on all nodes."},
-		{Key: "limits.application_value", Default: "4MiB",
+		{Key: "limits.application_value", Default: formatSize(c.ApplicationValueBytes),
 			value: sizeRangeParser(1<<10, contract.MaxApplicationValueBytes).bindTo(&c.ApplicationValueBytes),
 			Help:  "Maximum size of a value written over the Redis protocol. Must be the same on all nodes."},
 		{Key: "limits.memory", Default: "0",
@@ -276,7 +282,8 @@ func (l *loader) logAndEventSettings() []Setting {
 			value: parserAllowingZero(sizeRangeParser(1<<20, maxAuditBytes)).bindTo(&c.Audit.MaxBytes),
 			Help: "Approximate maximum size of the audit log, such as `1GiB`. The node rotates the file and keeps 8 files. " +
 				"0: unlimited; rotate the file externally."},
-		{Key: "events.memory", Default: "16MiB", value: sizeRangeParser(1<<20, 4<<30).bindTo(&c.Limits.EventBytes),
+		{Key: "events.memory", Default: formatSize(c.Limits.EventBytes),
+			value: sizeRangeParser(1<<20, 4<<30).bindTo(&c.Limits.EventBytes),
 			Help: "Size of the buffer of recent [events](events.md); 16 MiB hold about 100,000 events. A larger buffer " +
 				"lets subscribers resume after a longer disconnection."},
 		{Key: "webhook.url",

@@ -171,7 +171,22 @@ func sizeRangeParser[T int | int64](lo, hi T) valueParser[T] {
 		}
 		return T(s), nil
 	}}
-	return withRangeCheck(p, "a size", lo, hi, func(n T) string { return new(ByteSize(n)).String() })
+	return withRangeCheck(p, "a size", lo, hi, formatSize[T])
+}
+
+// formatSize returns a number of bytes in configuration syntax.
+func formatSize[T int | int64](bytes T) string { return new(ByteSize(bytes)).String() }
+
+// formatDuration returns a duration in configuration syntax, without trailing zero units: 5m instead of 5m0s.
+func formatDuration(d time.Duration) string {
+	text := d.String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
 }
 
 func withRangeCheck[T ~int | ~int64](
