@@ -67,6 +67,15 @@ linters:
             - github.com/hydrastore/hydrastore/session
           deny:
             - pkg: github.com/hydrastore/hydrastore/
+        # Applications on net/http do not link Echo.
+        without-echo:
+          list-mode: lax
+          files:
+            - "${config-path}/client/**"
+            - "!${config-path}/client/echomiddleware/**"
+            - "!$test"
+          deny:
+            - pkg: github.com/labstack/echo
         # Protocols only translate: they reach a node through interfaces.
         protocols:
           list-mode: lax

@@ -12,4 +12,5 @@
 // A service checks its users' sessions with its key in Config.Key and the user's key in For. It must distinguish two
 // errors. session.CodeUnauthenticated means that the user is logged out. session.CodeCallerUnauthenticated means that
 // the service's key is no longer valid: switch to a new one with Client.With and retry. A permanent key never expires.
+// Package middleware does this for the requests of a web application.
 package client

@@ -16,7 +16,7 @@ import (
 
 // longRunning matches commands that run until stopped, and captures whether they listen.
 var longRunning = regexp.MustCompile(`\b(hydrastore (?:server|dev)|node \S+\.m?js|python \S+\.py runserver` +
-	`|nginx -p|redis-server|prometheus)(?:\s|$)` +
+	`|go run \./examples/go|nginx -p|redis-server|prometheus)(?:\s|$)` +
 	`|\b(?:hydrastore (?:events|backup --every)|curl -N)\b`)
 
 // password is entered at password prompts, unless hydrastore dev has printed another.

@@ -1,56 +1,105 @@
-// This example logs in to the cluster of "hydrastore dev", checks the session and logs out.
+// This web application logs users in at the cluster of "hydrastore dev", and checks their sessions with middleware.
 package main
 
 import (
-	"context"
 	"fmt"
 	"log"
+	"net/http"
+	"net/netip"
+	"os"
+	"time"
 
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/client/middleware"
 	"github.com/hydrastore/hydrastore/session"
 )
 
+const cookieName = "__Host-example"
+
 func main() {
-	if err := run(context.Background()); err != nil {
+	if err := run(); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context) error {
+func run() error {
+	key, err := session.ParseKey(os.Getenv("SERVICE_KEY"))
+	if err != nil {
+		return fmt.Errorf("read SERVICE_KEY: %w", err)
+	}
 	// The client fails over to the next address if a node is unavailable.
-	c, err := client.New(client.Config{Addresses: []string{"localhost:8700", "localhost:8710", "localhost:8720"}})
+	service, err := client.New(client.Config{
+		Addresses: []string{"localhost:8700", "localhost:8710", "localhost:8720"},
+		Key:       key,
+	})
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-
-	issued, err := c.Login(ctx, session.Login{User: "demo", Password: "demo-password"})
+	defer service.Close()
+	auth, err := middleware.New(service, middleware.Config{Cookie: cookieName})
 	if err != nil {
-		return fmt.Errorf("log in: %w", err)
-	}
-	fmt.Println("logged in with the key", issued.Key) // redacted; Key.Reveal returns the text for a cookie
-
-	user := c.With(issued.Key)
-	if err := check(ctx, user); err != nil {
 		return err
 	}
-	if _, err := user.Logout(ctx); err != nil {
-		return fmt.Errorf("log out: %w", err)
+
+	app := application{service}
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /login", app.logIn)
+	mux.Handle("GET /{$}", auth.Handler(http.HandlerFunc(app.greet)))
+	mux.Handle("POST /logout", auth.Handler(http.HandlerFunc(app.logOut)))
+
+	server := &http.Server{
+		Addr:              "localhost:3000",
+		Handler:           http.NewCrossOriginProtection().Handler(mux), // browsers also send the cookie with forged forms
+		ReadHeaderTimeout: 5 * time.Second,
 	}
-	fmt.Println("logged out")
-	return check(ctx, user)
+	return server.ListenAndServe()
 }
 
-// check prints the state of the client's session.
-func check(ctx context.Context, c *client.Client) error {
-	checked, err := c.Check(ctx)
-	switch {
-	case err == nil:
-		fmt.Printf("check: user %s, roles %v\n", checked.User, checked.Roles)
-	case session.CodeOf(err) == session.CodeUnauthenticated:
-		fmt.Println("check: not logged in")
-	default: // any other error, such as a lost quorum, does not mean that the user is logged out
-		return fmt.Errorf("check session: %w", err)
+type application struct{ service *client.Client }
+
+func (a application) logIn(w http.ResponseWriter, r *http.Request) {
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address is not sent
+	issued, err := a.service.Login(r.Context(), session.Login{
+		User:          r.PostFormValue("user"),
+		Password:      r.PostFormValue("password"),
+		ClientAddress: remote.Addr(),
+	})
+	switch session.CodeOf(err) {
+	case "":
+		http.SetCookie(w, sessionCookie(issued.Key.Reveal()))
+		fmt.Fprintln(w, "logged in")
+	case session.CodeUnauthenticated, session.CodeInvalid:
+		http.Error(w, "wrong user name or password", http.StatusUnauthorized)
+	default:
+		fail(w, err)
 	}
-	return nil
+}
+
+func (application) greet(w http.ResponseWriter, r *http.Request) {
+	s, _ := middleware.FromContext(r.Context())
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	fmt.Fprintf(w, "user: %s, roles: %v\n", s.User, s.Roles)
+}
+
+func (a application) logOut(w http.ResponseWriter, r *http.Request) {
+	s, _ := middleware.FromContext(r.Context())
+	if _, err := a.service.Logout(r.Context(), client.For(s.Presented)); err != nil {
+		fail(w, err)
+		return
+	}
+	expired := sessionCookie("")
+	expired.MaxAge = -1
+	http.SetCookie(w, expired)
+	fmt.Fprintln(w, "logged out")
+}
+
+func sessionCookie(value string) *http.Cookie {
+	return &http.Cookie{
+		Name: cookieName, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+	}
+}
+
+func fail(w http.ResponseWriter, err error) {
+	log.Println(err)
+	http.Error(w, "try again later", http.StatusServiceUnavailable)
 }
