@@ -167,7 +167,7 @@ func (n *Node) Staleness() (age time.Duration, known bool) { return n.log.Stalen
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
 func (n *Node) Term() uint64 { return n.log.Term() }
 
-// Ready returns an error if load balancers should not route requests here. With forLocalReads, it is Readiness.Ready
+// Ready returns an error if load balancers should not route requests here. With forLocalReads, it is Services.Ready
 // and also fails while the node drains. Otherwise it is CheckServing and also fails until the node votes, because
 // automation takes readiness as permission to stop the next node.
 func (n *Node) Ready(forLocalReads bool) error {
