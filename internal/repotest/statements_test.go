@@ -13,9 +13,7 @@ import (
 )
 
 // uncheckedStatementDirs are being restructured. The check skips them and their subdirectories.
-var uncheckedStatementDirs = []string{
-	"cmd/internal/cli", "fsm",
-}
+var uncheckedStatementDirs = []string{"fsm"}
 
 // TestStatements_AreNotPacked checks every hand-written Go file of the repository, whatever its module or build tags.
 func TestStatements_AreNotPacked(t *testing.T) {
