@@ -116,7 +116,8 @@ func (s *AttributeService) patchLocal(
 	if err := s.local.patch(r.ID, p); err != nil {
 		return session.CheckResult{}, err
 	}
-	if _, exists := s.fsm.SessionByID(r.ID); !exists { // the session was removed concurrently, possibly before the patch was stored
+	// The session may have been removed concurrently, before the patch was stored.
+	if _, exists := s.fsm.SessionByID(r.ID); !exists {
 		s.local.drop(r.ID)
 	}
 	return s.responses.checkResultWithSealed(r, s.core.ResponseMetaForWrite(index), t.MayReadSealed())
