@@ -51,7 +51,7 @@ func AppSettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 func (m *Machine) AppSettingsByKey(key session.KeyHash) *AppSettings {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if a := m.applicationByKey(key); a != nil {
+	if a := applicationByKey(m, key); a != nil {
 		return a.Settings()
 	}
 	return nil
@@ -59,13 +59,13 @@ func (m *Machine) AppSettingsByKey(key session.KeyHash) *AppSettings {
 
 // AppSettings returns the settings of an application by its folded name, or nil.
 func (m *Machine) AppSettings(name string) (settings *AppSettings) {
-	m.withApplication(name, func(_ *appdb.Table, a *appdb.Application) { settings = a.Settings() })
+	withApplication(m, name, func(_ *appdb.Table, a *appdb.Application) { settings = a.Settings() })
 	return settings
 }
 
 // Application finds an application by its folded name.
 func (m *Machine) Application(name string) (found session.Application, ok bool) {
-	m.withApplication(name, func(t *appdb.Table, a *appdb.Application) { found, ok = t.DescribeWithUsage(a), true })
+	withApplication(m, name, func(t *appdb.Table, a *appdb.Application) { found, ok = t.DescribeWithUsage(a), true })
 	return found, ok
 }
 

@@ -21,7 +21,7 @@ const (
 // Apply applies one log entry. After an error the state is unchanged, and the node must stop because it cannot follow
 // the log. Apply does not retain data.
 func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
-	s := m.state
+	s := stateOf(m)
 	if index <= s.index {
 		return nil, fmt.Errorf("apply entry %d: the state is already at %d", index, s.index)
 	}
@@ -49,7 +49,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 
 // beginEntry advances the index and the clock. After it the entry cannot fail.
 func (m *Machine) beginEntry(index uint64, clockMS int64) {
-	s := m.state
+	s := stateOf(m)
 	oldest, newest := s.snapshots.ActiveGenerationRange()
 	m.withWriteLock(func() {
 		s.index = index
@@ -76,8 +76,8 @@ func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int
 	for i, b := range batches {
 		n := len(b.Commands)
 		out[i] = BatchResult{Origin: b.OriginNode, Incarnation: b.Incarnation, Number: b.Number, Results: pointers[:n:n]}
-		m.state.Origin = b.OriginNode
-		m.state.awaited = m.awaited(term, b.OriginNode, b.Incarnation)
+		stateOf(m).Origin = b.OriginNode
+		stateOf(m).awaited = m.awaited(term, b.OriginNode, b.Incarnation)
 		m.applyCommands(b.Commands, pointers[:n])
 		pointers = pointers[n:]
 	}
@@ -89,11 +89,11 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 		n := commandsToApplyPerLock(commands)
 		m.withWriteLock(func() {
 			for i, c := range commands[:n] {
-				if err := m.state.apply(c, results[i]); err != nil {
+				if err := stateOf(m).apply(c, results[i]); err != nil {
 					results[i].Rejection = errorToRejection(err)
 				}
 			}
-			m.phase.Store(uint32(m.state.migration.phase))
+			m.phase.Store(uint32(stateOf(m).migration.phase))
 		})
 		commands, results = commands[n:], results[n:]
 	}

@@ -4,5 +4,5 @@ package fsm
 func (m *Machine) ChallengeSecret(hourMS int64) ([]byte, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.state.challenges.Secret(hourMS)
+	return stateOf(m).challenges.Secret(hourMS)
 }

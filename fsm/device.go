@@ -213,7 +213,7 @@ type DeviceBoundSession struct {
 func (m *Machine) DeviceBoundSessionByID(id session.ID) (DeviceBoundSession, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.state
+	s := stateOf(m)
 	slot := s.findSessionServedByNode(m.self(), id)
 	if slot == 0 {
 		return DeviceBoundSession{}, false

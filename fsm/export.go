@@ -26,12 +26,12 @@ func (s *state) reportBackup(c *fsmpb.ReportBackup) *session.Error {
 
 // ExportClusterConfig returns the policies, seal keys, limits and counters as a BeginImport command. The caller must
 // set its Origin and History fields.
-func (m *Machine) ExportClusterConfig() *fsmpb.BeginImport { return m.state.encodeClusterConfig() }
+func (m *Machine) ExportClusterConfig() *fsmpb.BeginImport { return stateOf(m).encodeClusterConfig() }
 
 // ExportPolicyRevisions returns the earlier absolute lifetimes of the policies that have any, in the order of their
 // names.
 func (m *Machine) ExportPolicyRevisions() (all []*fsmpb.StoredRevisions) {
-	for _, p := range m.state.policies.sorted() {
+	for _, p := range stateOf(m).policies.sorted() {
 		if len(p.pastLifetimes) > 0 {
 			all = append(all, p.encodeRevisions())
 		}
@@ -42,8 +42,8 @@ func (m *Machine) ExportPolicyRevisions() (all []*fsmpb.StoredRevisions) {
 // ExportUsers iterates over all users, with or without an account, in an unspecified order.
 func (m *Machine) ExportUsers() iter.Seq[*fsmpb.StoredUser] {
 	return func(yield func(*fsmpb.StoredUser) bool) {
-		e, scratch := m.state.newStoredRecordEncoder(), &fsmpb.StoredUser{}
-		for slot := userSlot(1); slot < m.state.users.recs.Len; slot++ {
+		e, scratch := stateOf(m).newStoredRecordEncoder(), &fsmpb.StoredUser{}
+		for slot := userSlot(1); slot < stateOf(m).users.recs.Len; slot++ {
 			if u := e.user(slot); u.serial != 0 && !yield(proto.CloneOf(e.encodeUser(u, scratch))) {
 				return
 			}
@@ -62,7 +62,7 @@ type ExportedSession struct {
 // migration exports those that were active at that moment. A cluster that is importing exports all sessions.
 func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 	return func(yield func(ExportedSession) bool) {
-		s := m.state
+		s := stateOf(m)
 		e, scratch := s.newStoredRecordEncoder(), &fsmpb.StoredSession{}
 		for slot, r := range s.sessions.all() {
 			if !s.isExportable(slot) {
@@ -97,5 +97,5 @@ func (s *state) isExportable(slot sessionSlot) bool {
 
 // ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal.
 func (m *Machine) ExportTombstones() []*fsmpb.Tombstone {
-	return m.state.applications.ExportTombstones()
+	return stateOf(m).applications.ExportTombstones()
 }

@@ -85,11 +85,11 @@ func TestImpliedRoles_MatchScopes(t *testing.T) {
 }
 
 // SetFormatLevel lets the package's external tests lower the level, which no command can.
-func (m *Machine) SetFormatLevel(level uint32) { m.state.level = level }
+func (m *Machine) SetFormatLevel(level uint32) { stateOf(m).level = level }
 
 // EvictionOrder lists the sessions that an application loses at its memory quota.
 func (m *Machine) EvictionOrder(application string) (ids []session.ID) {
-	s := m.state
+	s := stateOf(m)
 	for seq := range s.applications.Find(application).EvictionOrder() {
 		ids = append(ids, s.sessions.recs.At(s.sessions.order.Find(seq)).id)
 	}

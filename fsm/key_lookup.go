@@ -140,13 +140,13 @@ func (s *state) setResultFromPresentedKey(presented presentedKey, r *fsmpb.Resul
 func (m *Machine) SessionByKey(h session.KeyHash) (SessionRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot, state := m.state.findValidKey(h, m.self())
+	slot, state := stateOf(m).findValidKey(h, m.self())
 	if slot == 0 {
 		return SessionRecord{}, false
 	}
-	r := m.state.sessionRecord(slot)
+	r := stateOf(m).sessionRecord(slot)
 	if state == keyInGrace {
-		r.Rotate, r.KeyExpiryMS = !m.state.sessions.at(slot).requiresDeviceBinding(), 0
+		r.Rotate, r.KeyExpiryMS = !stateOf(m).sessions.at(slot).requiresDeviceBinding(), 0
 	}
 	return r, true
 }
@@ -156,19 +156,19 @@ func (m *Machine) SessionByKey(h session.KeyHash) (SessionRecord, bool) {
 func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.sessions.findByRetiredKey(h)
+	slot := stateOf(m).sessions.findByRetiredKey(h)
 	if slot == 0 {
-		slot = m.state.sessions.findByKeyHash(h)
-		if slot == 0 || !m.state.sessions.isServedByNode(m.self(), slot) {
+		slot = stateOf(m).sessions.findByKeyHash(h)
+		if slot == 0 || !stateOf(m).sessions.isServedByNode(m.self(), slot) {
 			return 0, false
 		}
-		ms = m.state.sessions.keyExpiry(slot)
+		ms = stateOf(m).sessions.keyExpiry(slot)
 		return ms, ms != 0
 	}
-	if !m.state.sessions.isServedByNode(m.self(), slot) {
+	if !stateOf(m).sessions.isServedByNode(m.self(), slot) {
 		return 0, false
 	}
-	p := m.state.sessions.keyHistoryOf(slot)
+	p := stateOf(m).sessions.keyHistoryOf(slot)
 	return p.retired[p.find(h)].graceMS, true
 }
 
@@ -178,9 +178,9 @@ func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {
 func (m *Machine) SessionBySupersededKey(h session.KeyHash) (SessionRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot, state := m.state.findSessionAndKeyState(h, m.self())
-	if state != keySuperseded && (state == keyUnknown || m.state.sessions.keyExpiry(slot) == 0) {
+	slot, state := stateOf(m).findSessionAndKeyState(h, m.self())
+	if state != keySuperseded && (state == keyUnknown || stateOf(m).sessions.keyExpiry(slot) == 0) {
 		return SessionRecord{}, false
 	}
-	return m.state.sessionRecord(slot), true
+	return stateOf(m).sessionRecord(slot), true
 }

@@ -15,9 +15,9 @@ type LocalRunOptions struct {
 }
 
 // applicationByKey returns the application that a key belongs to, or nil. The caller holds the lock.
-func (m *Machine) applicationByKey(key session.KeyHash) *appdb.Application {
-	if slot, _ := m.state.findValidKey(key, m.self()); slot != 0 {
-		return m.state.applicationOfKey(m.state.sessions.at(slot))
+func applicationByKey(m *Machine, key session.KeyHash) *appdb.Application {
+	if slot, _ := stateOf(m).findValidKey(key, m.self()); slot != 0 {
+		return stateOf(m).applicationOfKey(stateOf(m).sessions.at(slot))
 	}
 	return nil
 }
@@ -26,12 +26,12 @@ func (m *Machine) applicationByKey(key session.KeyHash) *appdb.Application {
 func (m *Machine) DryRun(o LocalRunOptions, tx *fsmpb.Transaction) (out DryRunResult) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	a := m.applicationByKey(o.Key)
+	a := applicationByKey(m, o.Key)
 	if a == nil {
 		out.Err = session.ErrUnauthenticated()
 		return out
 	}
-	return m.state.applications.DryRun(a, tx, o.NowMS, o.MaxValueBytes)
+	return stateOf(m).applications.DryRun(a, tx, o.NowMS, o.MaxValueBytes)
 }
 
 // IsLogout reports whether the only values that tx, a transaction of c, would store replace users' sessions with
@@ -40,7 +40,7 @@ func (m *Machine) IsLogout(c *fsmpb.Transact, tx *fsmpb.Transaction) bool {
 	var key session.KeyHash
 	copy(key[:], c.GetCaller().GetKeyHash())
 	return withReadLock(m, func(s *state) bool {
-		a := m.applicationByKey(key)
+		a := applicationByKey(m, key)
 		return a != nil && s.applications.IsLogout(a, tx, c.MaxValueBytes)
 	})
 }
@@ -59,10 +59,10 @@ func (m *Machine) walkDatabase(application string, db int, visit func(KeyInfo) b
 	for cursor := uint64(0); ; {
 		var keys []string
 		var next uint64
-		m.withApplication(application, func(t *appdb.Table, a *appdb.Application) { keys, next = t.ScanKeys(a, db, cursor) })
+		withApplication(m, application, func(t *appdb.Table, a *appdb.Application) { keys, next = t.ScanKeys(a, db, cursor) })
 		for _, key := range keys {
 			var info KeyInfo
-			m.withApplication(application, func(t *appdb.Table, a *appdb.Application) { info = t.KeyInfo(a, db, key) })
+			withApplication(m, application, func(t *appdb.Table, a *appdb.Application) { info = t.KeyInfo(a, db, key) })
 			if info.Value != nil && !visit(info) {
 				return false
 			}
@@ -75,10 +75,10 @@ func (m *Machine) walkDatabase(application string, db int, visit func(KeyInfo) b
 }
 
 // withApplication calls f with the state read-locked, if the application exists.
-func (m *Machine) withApplication(name string, f func(*appdb.Table, *appdb.Application)) {
+func withApplication(m *Machine, name string, f func(*appdb.Table, *appdb.Application)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if a := m.state.applications.Find(name); a != nil {
-		f(m.state.applications, a)
+	if a := stateOf(m).applications.Find(name); a != nil {
+		f(stateOf(m).applications, a)
 	}
 }

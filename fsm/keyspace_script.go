@@ -10,35 +10,50 @@ import (
 // SpeculativeTx records the Redis commands of scripts that run outside the state machine. It locks the state for one
 // command at a time, so the replies are tentative until DryRun or Apply has reproduced them. Each transaction sees the
 // writes of the earlier ones. A SpeculativeTx is not safe for concurrent use.
-type SpeculativeTx struct {
+type SpeculativeTx interface {
+	// Begin starts recording into a transaction that has no operations yet.
+	Begin(tx *fsmpb.Transaction)
+	// Run executes an operation and appends it to the transaction. After an error, discard the SpeculativeTx.
+	Run(op *fsmpb.Operation) (keyspace.Reply, error)
+	// RunUnrecorded is Run for a read whose reply needs no validation.
+	RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error)
+	// EarliestTime returns the lowest time, in Unix microseconds, that follows those of all committed scripts.
+	EarliestTime() int64
+	// End finishes recording the transaction and stores the digest of its replies in it. It returns the transaction's cost
+	// in bytes processed.
+	End() (work int)
+}
+
+// speculativeTx implements SpeculativeTx, which is an interface for the reason that stateOf gives.
+type speculativeTx struct {
 	m      *Machine
 	key    session.KeyHash
 	script *appdb.Script
 }
 
 // NewSpeculativeTx returns a SpeculativeTx for running scripts. Its clock is frozen, as it is during a script in Redis.
-func (m *Machine) NewSpeculativeTx(o LocalRunOptions) *SpeculativeTx {
-	return withReadLock(m, func(s *state) *SpeculativeTx {
-		script := s.applications.NewScript(m.applicationByKey(o.Key), o.NowMS, o.MaxValueBytes)
-		return &SpeculativeTx{m: m, key: o.Key, script: script}
+func (m *Machine) NewSpeculativeTx(o LocalRunOptions) SpeculativeTx {
+	return withReadLock(m, func(s *state) SpeculativeTx {
+		script := s.applications.NewScript(applicationByKey(m, o.Key), o.NowMS, o.MaxValueBytes)
+		return &speculativeTx{m: m, key: o.Key, script: script}
 	})
 }
 
-// Begin starts recording into a transaction that has no operations yet.
-func (t *SpeculativeTx) Begin(tx *fsmpb.Transaction) { t.script.Begin(tx) }
+// Begin implements SpeculativeTx.
+func (t *speculativeTx) Begin(tx *fsmpb.Transaction) { t.script.Begin(tx) }
 
-// Run executes an operation and appends it to the transaction. After an error t must be discarded.
-func (t *SpeculativeTx) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
+// Run implements SpeculativeTx.
+func (t *speculativeTx) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
 	reply, err := t.RunUnrecorded(op)
 	t.script.Record(op, reply)
 	return reply, err
 }
 
-// RunUnrecorded is Run for a read whose reply needs no validation.
-func (t *SpeculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error) {
+// RunUnrecorded implements SpeculativeTx.
+func (t *speculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error) {
 	t.m.mu.RLock()
 	defer t.m.mu.RUnlock()
-	switch a := t.m.applicationByKey(t.key); {
+	switch a := applicationByKey(t.m, t.key); {
 	case a == nil:
 		return keyspace.Reply{}, session.ErrUnauthenticated()
 	case a != t.script.Application():
@@ -47,11 +62,10 @@ func (t *SpeculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, erro
 	return t.script.Run(op)
 }
 
-// EarliestTime returns the lowest time, in Unix microseconds, that follows those of all committed scripts.
-func (t *SpeculativeTx) EarliestTime() int64 {
+// EarliestTime implements SpeculativeTx.
+func (t *speculativeTx) EarliestTime() int64 {
 	return withReadLock(t.m, func(*state) int64 { return t.script.EarliestTime() })
 }
 
-// End finishes recording the transaction and stores the digest of its replies in it. It returns the transaction's cost
-// in bytes processed.
-func (t *SpeculativeTx) End() (work int) { return t.script.End() }
+// End implements SpeculativeTx.
+func (t *speculativeTx) End() (work int) { return t.script.End() }

@@ -17,7 +17,7 @@ func (m *Machine) ListSessions(
 	afterSeq, maxSeq uint64,
 	limit, scanBudget int,
 ) (items []SessionRecord, nextSeq uint64, done bool) {
-	return m.runListing(f, sessionListing{
+	return runListing(m, f, sessionListing{
 		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.servedByThisNodeFilter(),
 	})
 }
@@ -26,7 +26,7 @@ func (m *Machine) ListSessions(
 func (m *Machine) NewestSessions(
 	f session.Filter, beforeSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []SessionRecord, nextSeq uint64, done bool) {
-	return m.runListing(f, sessionListing{
+	return runListing(m, f, sessionListing{
 		newest: true, nextSeq: beforeSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget,
 		visible: m.servedByThisNodeFilter(),
 	})
@@ -35,28 +35,28 @@ func (m *Machine) NewestSessions(
 // servedByThisNodeFilter returns a predicate for the sessions that this node serves.
 func (m *Machine) servedByThisNodeFilter() func(slot sessionSlot) bool {
 	self := m.self()
-	return func(slot sessionSlot) bool { return m.state.sessions.isServedByNode(self, slot) }
+	return func(slot sessionSlot) bool { return stateOf(m).sessions.isServedByNode(self, slot) }
 }
 
 // ListClusterSessions is ListSessions for internal use. It includes the node-local sessions of other nodes.
 func (m *Machine) ListClusterSessions(
 	f session.Filter, afterSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []SessionRecord, nextSeq uint64, done bool) {
-	return m.runListing(f, sessionListing{
+	return runListing(m, f, sessionListing{
 		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: func(sessionSlot) bool { return true },
 	})
 }
 
 // runListing runs a listing on the current state.
-func (m *Machine) runListing(f session.Filter, l sessionListing) (items []SessionRecord, nextSeq uint64, done bool) {
+func runListing(m *Machine, f session.Filter, l sessionListing) (items []SessionRecord, nextSeq uint64, done bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	l.s = m.state
+	l.s = stateOf(m)
 	if l.users != nil && l.users.restores != m.restores {
 		l.users = nil
 	}
 	if l.maxSeq == 0 {
-		l.maxSeq = m.state.sessions.lastSeq
+		l.maxSeq = stateOf(m).sessions.lastSeq
 	}
 	if l.newest && (l.nextSeq == 0 || l.nextSeq > l.maxSeq) {
 		l.nextSeq = l.maxSeq + 1

@@ -43,7 +43,7 @@ type Machine struct {
 	// mu guards the state. Apply write-locks it for a few commands at a time, and reads read-lock it. The applying
 	// goroutine reads without it.
 	mu               sync.RWMutex
-	state            *state
+	current          any // the *state; see stateOf
 	seed             uint64
 	restores         uint64 // how often the state was replaced
 	removalsPerEntry int
@@ -52,6 +52,10 @@ type Machine struct {
 	observers        observers
 	phase            atomic.Uint32 // copy of state.migration.phase for lock-free reads
 }
+
+// stateOf returns the state of m. No field or method of Machine names that type, because the compiler instantiates
+// every generic container that an importer can reach, in each importer. With Go 1.26, that took 2 s of CPU each.
+func stateOf(m *Machine) *state { return m.current.(*state) }
 
 // New returns a machine in its initial state, which holds only the policy "default" from contract.DefaultPolicy.
 func New(o Options) *Machine {
@@ -71,7 +75,7 @@ func New(o Options) *Machine {
 	if o.Events {
 		m.observers.events = &eventRecorder{}
 	}
-	m.state = newState(m.seed, m.observers)
+	m.current = newState(m.seed, m.observers)
 	return m
 }
 
@@ -85,7 +89,7 @@ func (m *Machine) withWriteLock(f func()) {
 func withReadLock[T any](m *Machine, f func(s *state) T) T {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return f(m.state)
+	return f(stateOf(m))
 }
 
 // ClockMS is the replicated clock.

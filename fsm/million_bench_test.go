@@ -126,7 +126,7 @@ func BenchmarkApplyStallDuringSnapshot1M(b *testing.B) {
 			alone.add(entry())
 		}
 		b.ReportMetric(float64(allocatedBehindASnapshot(m, func() { entry() })>>10), "first-entry-KiB")
-		var s *fsm.Snapshot
+		var s fsm.Snapshot
 		freeze = stallOf(func() { s = m.Snapshot() })
 		began, done := time.Now(), make(chan time.Duration)
 		go func() {

@@ -169,7 +169,7 @@ func (ps *policyTable) indexesOf(names []string) ([]byte, *session.Error) {
 func (m *Machine) Policy(name string) (session.Policy, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	_, p := m.state.policies.find(name)
+	_, p := stateOf(m).policies.find(name)
 	if p == nil || p.Version == 0 {
 		return session.Policy{}, false
 	}

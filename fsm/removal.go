@@ -5,7 +5,7 @@ import "runtime"
 // removeEnded removes what has ended, in the order of removeNext, until budget removals are used up. It returns the
 // removed sessions, and resets the budget that the entry's logins share.
 func (m *Machine) removeEnded(budget int) []EndedSession {
-	s := m.state
+	s := stateOf(m)
 	r := removalRun{budget: budget, backlog: true, done: !s.migration.isServing()}
 	for count := removalsPerLock; !r.done; count += removalsPerLock {
 		m.withWriteLock(func() {
@@ -55,7 +55,7 @@ func (s *state) removeNextExpiredSession(run *removalRun) bool {
 func (m *Machine) NextDeadlineMS() (int64, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.state.nextDeadline()
+	return stateOf(m).nextDeadline()
 }
 
 // nextDeadline returns the earliest time at which something expires. This includes grace periods and challenge secrets,

@@ -27,7 +27,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		return fmt.Errorf("restore state: %w", err)
 	}
 	m.withWriteLock(func() {
-		m.state = b.state
+		m.current = b.state
 		m.phase.Store(uint32(b.migration.phase))
 		m.restores++
 		m.observers.listeners.NotifyGap()

@@ -35,7 +35,7 @@ func SplitSealedValue(value []byte) (id uint32, sealed []byte, ok bool) { return
 func (m *Machine) SealKeys() (keys []SealKey, last uint32) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.state.seals.Keys(), m.state.seals.LastID()
+	return stateOf(m).seals.Keys(), stateOf(m).seals.LastID()
 }
 
 // SealKeyHolders returns the keys that each node has reported. The result is shared and must not be modified.

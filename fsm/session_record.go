@@ -198,9 +198,9 @@ func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 func (m *Machine) SessionByID(id session.ID) (SessionRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.findSessionServedByNode(m.self(), id)
+	slot := stateOf(m).findSessionServedByNode(m.self(), id)
 	if slot == 0 {
 		return SessionRecord{}, false
 	}
-	return m.state.sessionRecord(slot), true
+	return stateOf(m).sessionRecord(slot), true
 }

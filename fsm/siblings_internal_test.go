@@ -216,7 +216,7 @@ func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *ApplyResult {
 // trap breaks the links of a user's sessions that a bounded operation never reaches: in the ring after the first ones,
 // and in the tree except along its edges.
 func trap(m *Machine, user string, first int) {
-	s := m.state
+	s := stateOf(m)
 	links := s.users.links.At(s.users.find(user))
 	edge := map[sessionSlot]bool{}
 	for n := *links.treapRoot(false); n != 0; n = s.sessions.treap(ofUser).mutableNode(n).left {
@@ -239,7 +239,7 @@ func trap(m *Machine, user string, first int) {
 
 // touched counts the chunks of session records that were written since a snapshot began.
 func touched(m *Machine) int {
-	return m.state.sessions.recs.CountChunksCopiedSince(m.state.SnapshotGen)
+	return stateOf(m).sessions.recs.CountChunksCopiedSince(stateOf(m).SnapshotGen)
 }
 
 // The revoking entry reads few sessions and writes none. Each later entry reads only those it removes.
@@ -265,8 +265,8 @@ func TestRevokeUser_DoesBoundedWork(t *testing.T) {
 			if applied := do(t, m, command); len(applied.Ended) > 0 || touched(m) > 0 {
 				t.Errorf("ended %d, wrote to %d chunks of sessions", len(applied.Ended), touched(m))
 			}
-			if m.state.sessions.revoked != sessions || m.state.sessions.live != 0 {
-				t.Errorf("%d are dead and %d live, of %d", m.state.sessions.revoked, m.state.sessions.live, sessions)
+			if stateOf(m).sessions.revoked != sessions || stateOf(m).sessions.live != 0 {
+				t.Errorf("%d are dead and %d live, of %d", stateOf(m).sessions.revoked, stateOf(m).sessions.live, sessions)
 			}
 			for entry := 1; entry <= 2; entry++ {
 				if applied := do(t, m); len(applied.Ended) != DefaultRemovalsPerEntry || touched(m) > entry*DefaultRemovalsPerEntry {

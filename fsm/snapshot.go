@@ -17,7 +17,32 @@ import (
 
 // Snapshot is the state at one log index. Its write order depends only on the log, so its bytes are the same on every
 // node.
-type Snapshot struct {
+type Snapshot interface {
+	// Release lets the state reuse the memory that the snapshot pinned. It may be called more than once, on any goroutine,
+	// but not while WriteTo runs.
+	Release()
+	// Index is the log index of the last entry that the snapshot holds.
+	Index() uint64
+	// ClockMS is the replicated clock at that entry.
+	ClockMS() int64
+	// AccountCount is how many users with an account the snapshot holds.
+	AccountCount() int
+	// SessionCount returns how many sessions the snapshot holds, including expired ones.
+	SessionCount() int
+	// Keys iterates over the plain keys of all applications, in the records that ImportKeys takes. The caller owns them.
+	Keys() iter.Seq[*fsmpb.StoredKey]
+	// WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory per
+	// session to sort the sessions.
+	WriteTo(w io.Writer) (int64, error)
+	// ActiveSessions returns the snapshot's sessions as events without a Kind. It scans the n slots following after, which
+	// is 0 in the first call, and returns the last slot scanned. done reports the end.
+	//
+	// Each listed session gets its EventSessionEnded later in the log. Expired sessions that await removal are included.
+	ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool)
+}
+
+// snapshot implements Snapshot, which is an interface for the reason that stateOf gives.
+type snapshot struct {
 	header   *fsmpb.SnapshotHeader
 	sections []table.Section // in the order of their kinds
 	encoder  *storedRecordEncoder
@@ -33,9 +58,9 @@ type Snapshot struct {
 
 // Snapshot freezes the state without blocking later applies. It copies chunk directories, not sessions. The caller must
 // Release it.
-func (m *Machine) Snapshot() *Snapshot {
-	s := m.state
-	snap := &Snapshot{
+func (m *Machine) Snapshot() Snapshot {
+	s := stateOf(m)
+	snap := &snapshot{
 		header:       s.encodeHeader(),
 		encoder:      s.newStoredRecordEncoder(),
 		users:        s.users.recs.Freeze(),
@@ -72,27 +97,26 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	return h
 }
 
-// Release lets the state reuse the memory that the snapshot pinned. It may be called more than once, on any goroutine,
-// but not while WriteTo runs.
-func (s *Snapshot) Release() {
+// Release implements Snapshot.
+func (s *snapshot) Release() {
 	s.released.Store(true)
 	s.tracker.End(s.generation)
 }
 
-// Index is the log index of the last entry that the snapshot holds.
-func (s *Snapshot) Index() uint64 { return s.header.Index }
+// Index implements Snapshot.
+func (s *snapshot) Index() uint64 { return s.header.Index }
 
-// ClockMS is the replicated clock at that entry.
-func (s *Snapshot) ClockMS() int64 { return s.header.ClockMs }
+// ClockMS implements Snapshot.
+func (s *snapshot) ClockMS() int64 { return s.header.ClockMs }
 
-// AccountCount is how many users with an account the snapshot holds.
-func (s *Snapshot) AccountCount() int { return s.accountCount }
+// AccountCount implements Snapshot.
+func (s *snapshot) AccountCount() int { return s.accountCount }
 
-// SessionCount returns how many sessions the snapshot holds, including expired ones.
-func (s *Snapshot) SessionCount() int { return s.sessionCount }
+// SessionCount implements Snapshot.
+func (s *snapshot) SessionCount() int { return s.sessionCount }
 
-// Keys iterates over the plain keys of all applications, in the records that ImportKeys takes. The caller owns them.
-func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
+// Keys implements Snapshot.
+func (s *snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
 	hasKeys := func(section table.Section) bool { return section.Kind == block.Keys }
 	keys := s.sections[slices.IndexFunc(s.sections, hasKeys)]
 	return func(yield func(*fsmpb.StoredKey) bool) {
@@ -104,9 +128,8 @@ func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
 	}
 }
 
-// WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory per
-// session to sort the sessions.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+// WriteTo implements Snapshot.
+func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 	if s.released.Load() {
 		return 0, errors.New("write snapshot: it has been released")
 	}
@@ -123,7 +146,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 }
 
 // userSection returns the users in the order of their creation. One iteration uses one message for all of them.
-func (s *Snapshot) userSection() table.Section {
+func (s *snapshot) userSection() table.Section {
 	return table.Section{Kind: block.Users, Records: func(yield func(block.Record) bool) {
 		m, stored := &fsmpb.SnapshotUser{}, &fsmpb.StoredUser{}
 		for u := range s.users.Sorted(func(u *userRec) uint64 { return u.serial }) {
@@ -141,7 +164,7 @@ func (s *Snapshot) userSection() table.Section {
 }
 
 // sessionSection is like userSection.
-func (s *Snapshot) sessionSection() table.Section {
+func (s *snapshot) sessionSection() table.Section {
 	return table.Section{Kind: block.Sessions, Records: func(yield func(block.Record) bool) {
 		m := &fsmpb.SnapshotSession{Session: &fsmpb.StoredSession{}}
 		for r := range s.sessions.Sorted(func(r *sessionRec) uint64 { return r.seq }) {
@@ -154,11 +177,8 @@ func (s *Snapshot) sessionSection() table.Section {
 	}}
 }
 
-// ActiveSessions returns the snapshot's sessions as events without a Kind. It scans the n slots following after, which
-// is 0 in the first call, and returns the last slot scanned. done reports the end.
-//
-// Each listed session gets its EventSessionEnded later in the log. Expired sessions that await removal are included.
-func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool) {
+// ActiveSessions implements Snapshot.
+func (s *snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool) {
 	slot := sessionSlot(after)
 	for ; n > 0 && slot+1 < s.sessions.Len; n-- {
 		slot++
@@ -173,7 +193,7 @@ func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint
 
 // sessionEvent returns the event fields of a session. It returns false for a revoked session, and for an anonymous
 // application session, which has no events.
-func (s *Snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
+func (s *snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
 	u := s.users.At(r.user)
 	revocation := parseRevocations(s.encoder.blob(u.revocations)).forSessionList(r.isPermanent())
 	if u.isDisabled() || revocation.covers(r.seq) {

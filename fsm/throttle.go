@@ -22,7 +22,7 @@ func (m *Machine) LoginThrottleDelay(
 ) (wait time.Duration, field string) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.state.throttle.Delay(address, userHash, perUser, perAddress, clockMS)
+	return stateOf(m).throttle.Delay(address, userHash, perUser, perAddress, clockMS)
 }
 
 // AccountThrottleDelay is LoginThrottleDelay for the limit per account.

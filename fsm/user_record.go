@@ -41,8 +41,8 @@ func (s *state) userRecord(slot userSlot) UserRecord {
 
 // visibleUserRecord returns a user, without counting other nodes' local sessions.
 func (m *Machine) visibleUserRecord(slot userSlot) UserRecord {
-	u := m.state.userRecord(slot)
-	u.Sessions -= m.state.sessions.countOnOtherNodes(m.self(), slot)
+	u := stateOf(m).userRecord(slot)
+	u.Sessions -= stateOf(m).sessions.countOnOtherNodes(m.self(), slot)
 	return u
 }
 
@@ -50,7 +50,7 @@ func (m *Machine) visibleUserRecord(slot userSlot) UserRecord {
 func (m *Machine) User(name string) (UserRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.users.find(name)
+	slot := stateOf(m).users.find(name)
 	if slot == 0 {
 		return UserRecord{}, false
 	}

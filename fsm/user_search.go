@@ -63,7 +63,7 @@ func (m *Machine) UserPrefixLister(prefix string, newest bool) func(
 		found = nil
 	}
 	return func(f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int) ([]SessionRecord, uint64, bool) {
-		return m.runListing(f, sessionListing{
+		return runListing(m, f, sessionListing{
 			newest: newest, nextSeq: fromSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, users: found,
 			visible: m.servedByThisNodeFilter(),
 		})

@@ -22,7 +22,7 @@ type RecoveredState struct {
 
 	cluster string
 	keys    encryption.Keyring
-	state   *fsm.Snapshot
+	state   fsm.Snapshot
 }
 
 // Recover reads the data directory of a stopped node. The node can still be started from it afterwards.

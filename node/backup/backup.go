@@ -67,7 +67,7 @@ func (m *Manager) Backup(ctx context.Context, c contract.Call) (contract.Backup,
 // backupSnapshot implements contract.Backup.
 type backupSnapshot struct {
 	cluster     string
-	state       *fsm.Snapshot
+	state       fsm.Snapshot
 	keys        encryption.Keyring
 	releaseSlot func()
 }

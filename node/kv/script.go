@@ -32,7 +32,7 @@ func hasScript(t contract.Transaction) bool { return slices.ContainsFunc(t.Comma
 // without committing them.
 type scriptExecution struct {
 	commandEncoder
-	draft   *fsm.SpeculativeTx
+	draft   fsm.SpeculativeTx
 	clock   *scriptClock
 	micros  int64            // the reply to TIME, constant within a transaction as in Redis; 0 = not chosen yet
 	replies []keyspace.Reply // valid once the transaction has committed

@@ -66,7 +66,7 @@ func (f *clusterFSM) Snapshot() (cluster.Snapshot, error) {
 
 // snapshotWithPreWriteHook calls the Snapshot hook before it is written.
 type snapshotWithPreWriteHook struct {
-	*fsm.Snapshot
+	fsm.Snapshot
 	before func(index uint64)
 }
 
