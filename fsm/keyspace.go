@@ -7,8 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Package appdb defines and documents what nodes need to run the Redis commands of applications.
-
+// The names that nodes need to run the Redis commands of applications. Package appdb documents them.
 const (
 	OpWatch            = appdb.OpWatch
 	OpDeleteSessions   = appdb.OpDeleteSessions

@@ -2204,7 +2204,7 @@ type CreateSession struct {
 	AttributesLocal bool           `protobuf:"varint,23,opt,name=attributes_local,json=attributesLocal,proto3" json:"attributes_local,omitempty"`
 	External        *ExternalLogin `protobuf:"bytes,50,opt,name=external,proto3" json:"external,omitempty"` // absent = the password of the account was verified
 	Replaces        []byte         `protobuf:"bytes,40,opt,name=replaces,proto3" json:"replaces,omitempty"` // the key hash of a session that the login replaces unless it is permanent; optional
-	// fsm.CarriedDigest (32 bytes) of the replaced session's attributes as the node read them; empty = it did not read
+	// fsm.InheritedAttributesDigest (32 bytes) of the replaced session as the node read it; empty = it did not read
 	// them. conflict if that session belongs to the same user and they have changed since.
 	CarriedDigest []byte `protobuf:"bytes,41,opt,name=carried_digest,json=carriedDigest,proto3" json:"carried_digest,omitempty"`
 	// Those attributes, sealed again for the new session. They are kept only if the replaced session's other attributes
@@ -7898,7 +7898,7 @@ func (x *StoredKey) GetOffset() uint64 {
 	return 0
 }
 
-// Tombstone is a tombstone or a ban; see fsm/tombstone.go.
+// Tombstone is a tombstone or a ban; see package appdb.
 type Tombstone struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -8999,7 +8999,7 @@ func (x *TransactResult) GetTicket() uint64 {
 	return 0
 }
 
-// Outcome: see fsm.Outcome.
+// Outcome: see fsm.TxOutcome.
 type Outcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replies       []*Reply               `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"` // none for a transaction with a digest
@@ -9726,7 +9726,7 @@ func (*Result_CloseId) isResult_Payload() {}
 
 func (*Result_Transact) isResult_Payload() {}
 
-// SessionState is the wire form of fsm.Record, which documents the fields. Only fsm/record.go converts between the two.
+// SessionState is the wire form of fsm.SessionRecord, which documents the fields.
 type SessionState struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Id                []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`

@@ -496,7 +496,7 @@ type ActivityStep struct {
 	Logins        uint32                 `protobuf:"varint,1,opt,name=logins,proto3" json:"logins,omitempty"`
 	Rejected      uint32                 `protobuf:"varint,2,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	Sessions      uint32                 `protobuf:"varint,3,opt,name=sessions,proto3" json:"sessions,omitempty"`
-	Removals      []uint32               `protobuf:"varint,4,rep,packed,name=removals,proto3" json:"removals,omitempty"` // indexed by fsm.Cause
+	Removals      []uint32               `protobuf:"varint,4,rep,packed,name=removals,proto3" json:"removals,omitempty"` // indexed by fsm.SessionEndCause
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

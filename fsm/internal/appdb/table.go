@@ -69,7 +69,7 @@ func (t *Table) Expire() {
 	t.bans.Expire(t.env.ClockMS)
 }
 
-// Freeze implements table.Table. The settings of an application are stored with its account: see Application.Encode.
+// Freeze implements table.Table. The settings of an application are stored with its account: see Settings.Encode.
 func (t *Table) Freeze(*fsmpb.SnapshotHeader) []table.Section {
 	return []table.Section{
 		{Kind: block.Keys, Records: t.freezeKeys()},
