@@ -67,7 +67,7 @@ func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
 		for _, e := range applied.Ended {
 			got = append(got, end{e.ID, e.DeadlineMS})
 		}
-		if next, ok := l.m.NextDeadlineMS(); ok != (len(got) < len(want)) || ok && next != want[len(got)].deadline {
+		if next, ok := l.m.NextDeadlineMS(); ok != (len(got) < len(want)) || (ok && next != want[len(got)].deadline) {
 			t.Fatalf("next deadline is %d", next)
 		}
 	}
@@ -97,7 +97,8 @@ func TestExpiry_EntryBudget(t *testing.T) {
 		want   int
 	}{{0, 7}, {1, 1}, {300, 300}, {fsmentry.MaxRemovals, fsmentry.MaxRemovals}, {300,
 		sessions - 7 - 1 - 300 - fsmentry.MaxRemovals}, {300, 0}} {
-		if l.ends = c.budget; len(l.apply().Ended) != c.want {
+		l.ends = c.budget
+		if len(l.apply().Ended) != c.want {
 			t.Errorf("an entry with budget %d left %d sessions, want it to remove %d", c.budget, l.m.Stats().Sessions, c.want)
 		}
 	}

@@ -105,8 +105,9 @@ func TestAttributesWrite_AppliesToLogin(t *testing.T) {
 			if codeOf(r) != c.want {
 				t.Fatalf("got %v %q, want %v", codeOf(r), fieldOf(r), c.want)
 			}
-			if before, lives := w.m.SessionByKey(keyOf(1)); lives != (c.want != codeOK) ||
-				lives && string(before.Attributes[0].Value) != `"guest"` {
+			before, lives := w.m.SessionByKey(keyOf(1))
+			isChanged := lives && string(before.Attributes[0].Value) != `"guest"`
+			if lives != (c.want != codeOK) || isChanged {
 				t.Errorf("the session before: lives %v with %v", lives, before.Attributes)
 			}
 			w.wantLive(2, c.want == codeOK)

@@ -382,7 +382,8 @@ func TestEvents_Script(t *testing.T) {
 			"login user=eve number=5 policy=default method=trusted system=true"},
 		{putUser(&fsmpb.PutUser{Name: "eve", Mode: fsmpb.PutUser_MODE_CREATE, Caller: byPasswordOfRoot}),
 			"user_created user=eve actor=root actor-from=192.0.2.4"},
-		{create(&fsmpb.CreateSession{User: "ann"}), "login_failed user=ann method=password reason=invalid_request field=key_hash"},
+		{create(&fsmpb.CreateSession{User: "ann"}),
+			"login_failed user=ann method=password reason=invalid_request field=key_hash"},
 		{create(known), "login session=2 user=gus number=4 policy=default method=trusted system=true"},
 		{delegate(delegation(2, 3)), "login session=3 by=2 user=gus number=5 policy=default method=delegation actor=gus " +
 			"label=backup script"},

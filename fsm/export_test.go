@@ -176,7 +176,8 @@ func wantSameExport(t *testing.T, got, want exported) {
 		if !proto.Equal(g.StoredSession, w.StoredSession) {
 			t.Fatalf("a session is exported as\n%v, want\n%v", g.StoredSession, w.StoredSession)
 		}
-		if g.StoredSession = w.StoredSession; g != w {
+		g.StoredSession = w.StoredSession
+		if g != w {
 			t.Fatalf("a session is exported as %+v, want %+v", g, w)
 		}
 	}
@@ -232,7 +233,8 @@ func TestMigration_PreservesBehaviour(t *testing.T) {
 			}
 			after.index = second.index
 			for n := 0; second.m.Stats().UsersWithoutAccount > shellsOf(after); n++ {
-				if second.apply(); n > len(want.users) {
+				second.apply()
+				if n > len(want.users) {
 					t.Fatal("users without account and session stay")
 				}
 				after.apply(second.index, second.clock, nil)
@@ -358,10 +360,12 @@ func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Importer, o ba
 	}
 	active := slices.DeleteFunc(want.sessions, func(s fsm.ExportedSession) bool {
 		_, ofApplication := from.Application(s.User)
-		return o.DropSessions && (!ofApplication || !s.Permanent) || s.DeadlineMS != 0 && s.DeadlineMS+later <= into.AtMS
+		isDropped := o.DropSessions && (!ofApplication || !s.Permanent)
+		hasExpired := s.DeadlineMS != 0 && s.DeadlineMS+later <= into.AtMS
+		return isDropped || hasExpired
 	})
-	if len(have.sessions) != len(active) || c.Sessions != len(active) ||
-		!o.DropSessions && c.TimedOut != len(want.sessions)-len(active) {
+	miscountsExpired := !o.DropSessions && c.TimedOut != len(want.sessions)-len(active)
+	if len(have.sessions) != len(active) || c.Sessions != len(active) || miscountsExpired {
 		t.Fatalf(
 			"%+v: %d sessions, reported %d and %d timed out, want %d",
 			o,

@@ -68,7 +68,7 @@ func applyAnything(t *testing.T, entries [][]byte, data []byte) {
 	}
 	var entry fsmpb.Entry
 	// Use the machine's decoder: proto.Unmarshal differs only in rejecting varints of more than 64 bits.
-	if err := entry.UnmarshalVT(data); err != nil || !applied.Ignored && len(applied.Batches) != len(entry.Batches) {
+	if err := entry.UnmarshalVT(data); err != nil || (!applied.Ignored && len(applied.Batches) != len(entry.Batches)) {
 		t.Fatalf("applied %+v, %v", applied, err)
 	}
 	if !bytes.Equal(snapshotOf(t, restored(t, after, fsm.Options{})), after) {

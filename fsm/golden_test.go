@@ -667,7 +667,8 @@ func writeReleaseState(t *testing.T, dir string) {
 			var file bytes.Buffer
 			state := l.m.Snapshot()
 			err := backup.Write(&file, "golden", state, keys)
-			if state.Release(); err != nil {
+			state.Release()
+			if err != nil {
 				t.Fatal(err)
 			}
 			testutil.WriteFile(t, file.Bytes(), base+suffix)

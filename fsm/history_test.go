@@ -677,7 +677,8 @@ func (h *history) putPolicy() *fsmpb.PutPolicy {
 	if h.chance(30) {
 		c.AbsoluteMs = nil
 	}
-	if c.RotateGraceMs = ptr(int64(h.IntN(4)) * 700); h.chance(20) {
+	c.RotateGraceMs = ptr(int64(h.IntN(4)) * 700)
+	if h.chance(20) {
 		c.RotateGraceMs = nil
 	}
 	if h.chance(50) {
@@ -837,10 +838,12 @@ func (h *history) operation(which int) (op *fsmpb.Operation) {
 		operation("set", key(), value, "keepttl"), operation("set", key(), value, "px", ttl),
 		operation("set", key(), value, "px", ttl),
 	})
-	if op.Db = uint32(h.IntN(5) / 4); op.Name == "set" {
+	op.Db = uint32(h.IntN(5) / 4)
+	if op.Name == "set" {
 		hint := &fsmpb.OwnerHint{Owner: pick(h, append(historyAppUsers, "", "ann", "bob")), FreshIds: h.chance(10)}
 		hint.LoginChangesId = h.chance(10)
-		if op.Hints = append(op.Hints, hint); h.chance(10) && h.m != nil {
+		op.Hints = append(op.Hints, hint)
+		if h.chance(10) && h.m != nil {
 			hint.LoadedSeq = max(1, h.m.LastSessionSeq()-h.Uint64N(5))
 		}
 	}

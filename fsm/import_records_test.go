@@ -255,7 +255,7 @@ func TestImportUsers_Validates(t *testing.T) {
 			other := proto.Clone(c.users[1]).(*fsmpb.StoredUser)
 			other.LastNumber++
 			r := l.do(importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{other}}))
-			if codeOf(r) == codeOK || fieldOf(r) != "user" && fieldOf(r) != "last_number" {
+			if codeOf(r) == codeOK || (fieldOf(r) != "user" && fieldOf(r) != "last_number") {
 				t.Errorf("another one of that name: got %v %q", codeOf(r), fieldOf(r))
 			}
 		})

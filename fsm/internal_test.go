@@ -51,8 +51,8 @@ func TestHeap_MatchesSortedList(t *testing.T) {
 		}
 		for i := range h.n {
 			item := h.at(i)
-			if item.key != keys[item.slot] || s.links.At(item.slot).heapPos[1] != i ||
-				i > 0 && h.less(item, h.at((i-1)/heapArity)) {
+			precedesParent := i > 0 && h.less(item, h.at((i-1)/heapArity))
+			if item.key != keys[item.slot] || s.links.At(item.slot).heapPos[1] != i || precedesParent {
 				t.Fatalf("step %d: item %d is out of order", step, i)
 			}
 		}

@@ -24,13 +24,14 @@ import (
 // randomOperation gives each key a random class, as if the application's patterns kept changing.
 func randomOperation(g keyspacetest.Generator, commands []*keyspace.Command) *fsmpb.Operation {
 	command := commands[g.IntN(len(commands))]
-	if !keyspacetest.HasSyntax(command.Name) || strings.HasPrefix(command.Name, "flush") && g.IntN(4) > 0 {
+	if !keyspacetest.HasSyntax(command.Name) || (strings.HasPrefix(command.Name, "flush") && g.IntN(4) > 0) {
 		return setText(g.IntN(100), strings.Repeat("x", g.IntN(20_000)), "")
 	}
 	args := g.Command(command.Name)[1:]
 	op := operation(command.Name, args...)
 	for _, i := range command.KeyIndexes(args) {
-		if op.Args[i] = []byte(fsm.EncodePlainKey(args[i])); g.IntN(2) == 0 {
+		op.Args[i] = []byte(fsm.EncodePlainKey(args[i]))
+		if g.IntN(2) == 0 {
 			op.Args[i] = []byte(fsm.EncodeSessionKey(fsm.HashKeyName(&[32]byte{}, args[i]), fmt.Sprint(g.IntN(200))))
 			op.Hints = append(op.Hints, &fsmpb.OwnerHint{Arg: uint32(i), Owner: []string{"", "shop/1", "shop/2"}[g.IntN(3)]})
 		}
@@ -133,10 +134,12 @@ func TestPlainKey_ExpiryAheadOfTheClockNeedsTheLog(t *testing.T) {
 	if at, _ := a.m.NextDeadlineMS(); at != a.clock+5001 {
 		t.Errorf("the next deadline is in %d ms, want 5001", at-a.clock)
 	}
-	if a.clock += 5000; a.dryRun(get).NeedsLog || a.dryRun(get).Replies[0].Str != "mine" {
+	a.clock += 5000
+	if a.dryRun(get).NeedsLog || a.dryRun(get).Replies[0].Str != "mine" {
 		t.Errorf("at the expiry time: %+v", a.dryRun(get))
 	}
-	if a.clock++; !a.dryRun(get).NeedsLog {
+	a.clock++
+	if !a.dryRun(get).NeedsLog {
 		t.Error("a read decided an expiry that a write in flight could still prevent")
 	}
 }
@@ -216,7 +219,8 @@ func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
 				noteVersions(h, l.apply(h.entry()...))
 			}
 			want := l.m.MemoryBytes()
-			if l.reinstall(); l.m.MemoryBytes() != want {
+			l.reinstall()
+			if l.m.MemoryBytes() != want {
 				t.Fatalf("seed %d, entry %d: got %d bytes after a restore, want %d", seed, l.index, l.m.MemoryBytes(), want)
 			}
 		}

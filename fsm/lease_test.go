@@ -35,7 +35,8 @@ func (m *model) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) {
 	case l.Node != m.origin && l.ExpiryMS > m.clock:
 		count(r, 0)
 	default:
-		if l.Node, l.ExpiryMS = m.origin, m.clock+c.LeaseMs; c.Note != nil || l.Note == nil {
+		l.Node, l.ExpiryMS = m.origin, m.clock+c.LeaseMs
+		if c.Note != nil || l.Note == nil {
 			l.Note = append([]byte{}, c.Note...)
 		}
 		m.leases[c.Name] = l

@@ -75,7 +75,7 @@ func (m *model) banRevoked() {
 }
 
 func (m *model) isBanned(k foundKey, user string) bool {
-	return m.bans[modelBan{k.hash, user}] > m.clock || m.awaitsBan(k.dead) && k.dead.user.name == user
+	return m.bans[modelBan{k.hash, user}] > m.clock || (m.awaitsBan(k.dead) && k.dead.user.name == user)
 }
 
 const revokedSession = "NOPERM this session was revoked"
@@ -207,7 +207,8 @@ func (m *model) transact(c *fsmpb.Transact, r *fsmpb.Result) {
 	for _, tx := range c.Transactions {
 		reply, rejection := m.runOperation(of, tx)
 		out := &fsmpb.Outcome{Error: rejection}
-		if results.Outcomes = append(results.Outcomes, out); rejection == "" {
+		results.Outcomes = append(results.Outcomes, out)
+		if rejection == "" {
 			out.Replies = []*fsmpb.Reply{{Kind: uint32(reply.Kind), Int: reply.Int, Str: []byte(reply.Str)}}
 		}
 	}
@@ -271,7 +272,8 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 		}
 		return reply, ""
 	case s == nil:
-		if m.removeDead(k); op.Name == "rename" {
+		m.removeDead(k)
+		if op.Name == "rename" {
 			return keyspace.ErrorReply(keyspace.Error("ERR no such key")), ""
 		}
 		return keyspace.Int(0), ""
@@ -309,7 +311,8 @@ func (m *model) renew(s *modelSession, ttl int64) {
 
 // replace ends a session whose key gets another one.
 func (m *model) replace(k foundKey, anonymous bool) {
-	if m.removeDead(k); k.live != nil && anonymous {
+	m.removeDead(k)
+	if k.live != nil && anonymous {
 		m.removeFor(k.live, fsm.CauseLogout)
 	} else if k.live != nil {
 		m.endNow(k.live, fsm.CauseReplaced)
@@ -326,7 +329,8 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 	if m.isBanned(to, s.user.name) {
 		return revokedSession
 	}
-	if m.replace(to, s.isAnonymous()); to.live != nil {
+	m.replace(to, s.isAnonymous())
+	if to.live != nil {
 		to.prefix = to.live.value.prefix
 	}
 	m.recordEnd(s, fsm.CauseReplaced)
@@ -337,9 +341,13 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 
 func (m *model) isStale(k foundKey, hint *fsmpb.OwnerHint) bool {
 	end := m.tombstoneOf(k)
-	return end != nil && end.user == hint.Owner && (hint.LoadedSeq != 0 && hint.LoadedSeq == end.seq ||
-		hint.LoginChangesId || k.live == nil && (!end.observed || hint.FreshIds) ||
-		k.live != nil && k.live.user.name != hint.Owner && (!end.observed || end.succeeded))
+	if end == nil || end.user != hint.Owner {
+		return false
+	}
+	loadedEnded := hint.LoadedSeq != 0 && hint.LoadedSeq == end.seq
+	recreates := k.live == nil && (!end.observed || hint.FreshIds)
+	overwritesOther := k.live != nil && k.live.user.name != hint.Owner && (!end.observed || end.succeeded)
+	return loadedEnded || hint.LoginChangesId || recreates || overwritesOther
 }
 
 func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (reply keyspace.Reply, rejection string) {
@@ -375,7 +383,8 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, lastUse: m.clock, activity: m.clock,
 		key: k.hash, id: firstID(tx),
 	}
-	if s.setTTL(max(ttl, 0)); ttl == keepTTL && old != nil && old.own != nil {
+	s.setTTL(max(ttl, 0))
+	if ttl == keepTTL && old != nil && old.own != nil {
 		s.own, s.ownWindow, s.lastUse, s.activity = old.own, old.ownWindow, old.lastUse, old.lastUse
 	}
 	m.enforceQuotasFor(s, owner == "")

@@ -136,13 +136,13 @@ func (m *model) authorize(a *fsmpb.Caller, ownerSlot *modelUser) (*modelSession,
 		return nil, session.CodeUnauthenticated
 	}
 	badRole := slices.ContainsFunc(a.AnyOf, func(r fsmpb.Role) bool { return r < plain || r > fsmpb.Role_ROLE_BACKUP })
-	if badRole || !goodAddress(a.Address) || a.Verified != nil && (a.System || len(a.KeyHash) != 0) {
+	if badRole || !goodAddress(a.Address) || (a.Verified != nil && (a.System || len(a.KeyHash) != 0)) {
 		return nil, session.CodeInvalid
 	}
 	if a.Verified != nil {
 		return m.authorizeVerified(a, ownerSlot)
 	}
-	if !a.System && len(a.KeyHash) != 32 || a.System && len(a.KeyHash) != 0 {
+	if (!a.System && len(a.KeyHash) != 32) || (a.System && len(a.KeyHash) != 0) {
 		return nil, session.CodeInvalid
 	}
 	if a.System {
@@ -165,7 +165,7 @@ func mayAct(a *fsmpb.Caller, has []fsmpb.Role, own bool) bool {
 			return true
 		}
 	}
-	return a.OrOwner && own || !a.OrOwner && len(a.AnyOf) == 0
+	return (a.OrOwner && own) || (!a.OrOwner && len(a.AnyOf) == 0)
 }
 
 // authorizeVerified returns a pseudo-session with the rights of a user whose password was verified.
@@ -175,7 +175,7 @@ func (m *model) authorizeVerified(a *fsmpb.Caller, owner *modelUser) (*modelSess
 		return nil, session.CodeInvalid
 	}
 	u := m.users[v.User]
-	if u == nil || u.rejectsVerified(v.UserVersion, v.External) || v.External && u.app != nil {
+	if u == nil || u.rejectsVerified(v.UserVersion, v.External) || (v.External && u.app != nil) {
 		return nil, session.CodeUnauthenticated
 	}
 	if !mayAct(a, u.roles, u == owner) {
@@ -204,20 +204,23 @@ func set(r *fsmpb.Result, code session.Code, field string) {
 	if field == "caller" { // an internal field that clients do not know
 		field = ""
 	}
-	if r.Rejection = nil; code != "" {
+	r.Rejection = nil
+	if code != "" {
 		r.Rejection = &fsmpb.Rejection{Code: string(code), Field: field}
 	}
 }
 
 func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
-	if !goodAddress(c.Address) || len(c.Replaces) != 0 && len(c.Replaces) != 32 ||
-		len(c.CarriedDigest) != 0 && len(c.CarriedDigest) != 32 || len(c.RevokeId) != 0 && len(c.RevokeId) != 16 {
+	if !goodAddress(c.Address) || badOptionalLen(c.Replaces, 32) || badOptionalLen(c.CarriedDigest, 32) ||
+		badOptionalLen(c.RevokeId, 16) {
 		set(r, session.CodeInvalid, "")
 		return
 	}
-	if c.Trusted && c.Caller == nil || c.WritesLocal && !c.AttributesLocal || c.Attempt != nil &&
-		!m.validAttempt(c.Attempt) || c.Trusted && c.External != nil ||
-		c.External.GetGrantsPolicy() && c.Policy == "" || badRoles(c.External.GetRoles()) ||
+	badTrust := c.Trusted && (c.Caller == nil || c.External != nil)
+	badLocation := c.WritesLocal && !c.AttributesLocal
+	badAttempt := c.Attempt != nil && !m.validAttempt(c.Attempt)
+	grantsNoPolicy := c.External.GetGrantsPolicy() && c.Policy == ""
+	if badTrust || badLocation || badAttempt || grantsNoPolicy || badRoles(c.External.GetRoles()) ||
 		c.KeyFormat > fsmpb.KeyFormat_KEY_FORMAT_WS {
 		set(r, session.CodeInvalid, "")
 		return
@@ -286,7 +289,8 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			set(r, session.CodeUnauthenticated, "")
 			return
 		}
-		if s.roles = by.roles; !by.stored {
+		s.roles = by.roles
+		if !by.stored {
 			s.roles = orPlain(c.External.GetRoles())
 		}
 		free, s.methods = privileged(s.roles), []fsmpb.Method{verifiedMethod(c.External != nil)}
@@ -330,7 +334,8 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	s.user, s.policy, s.bound = u, p, c.BindAddress
 	copy(s.key[:], c.KeyHash)
 	copy(s.id[:], c.Id)
-	if s.permanent = c.Permanent; c.IdleMs != nil {
+	s.permanent = c.Permanent
+	if c.IdleMs != nil {
 		s.own, s.ownWindow = c.IdleMs, p.ownWindow(*c.IdleMs)
 	}
 	if c.NodeOnly {
@@ -353,7 +358,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		return
 	}
 	old := m.opened(c.Replaces, c.Address)
-	if c.Permanent || old != nil && old.permanent {
+	if c.Permanent || (old != nil && old.permanent) {
 		old = nil
 	}
 	carries := old != nil && old.user == u && (p.bearer || !old.policy.bearer)
@@ -362,7 +367,8 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		return
 	}
 	chosen := m.byID(c.RevokeId)
-	if chosen != nil && (!m.serves(chosen) || chosen.user != u || chosen == old || old != nil && chosen.parent == old) {
+	endsWithOld := chosen != nil && old != nil && (chosen == old || chosen.parent == old)
+	if chosen != nil && (!m.serves(chosen) || chosen.user != u || endsWithOld) {
 		chosen = nil // with its parent it ends in any case
 	}
 	if chosen != nil && s.confined && chosen.policy != p {
@@ -420,7 +426,11 @@ func (p *modelPolicy) ownWindow(idle int64) int64 {
 func (u *modelUser) rejectsVerified(version uint64, external bool) bool {
 	rejected := !u.stored || u.disabled || u.version != version
 	if external {
-		rejected = u.stored && (rejected || u.password != "") || !u.stored && version != 0
+		if u.stored {
+			rejected = rejected || u.password != ""
+		} else {
+			rejected = version != 0
+		}
 	}
 	return rejected
 }
@@ -446,7 +456,7 @@ func (m *model) repeat(c *fsmpb.CreateSession, s *modelSession, r *fsmpb.Result)
 	}
 	k := m.repeats[i]
 	old := m.find(func(o *modelSession) bool { return o.seq == k.seq })
-	if k.body != string(c.Idempotency.BodyHash) || old != nil && old.user != s.user {
+	if k.body != string(c.Idempotency.BodyHash) || (old != nil && old.user != s.user) {
 		set(r, session.CodeIdempotencyMismatch, "Idempotency-Key")
 		return nil, true
 	}
@@ -454,7 +464,7 @@ func (m *model) repeat(c *fsmpb.CreateSession, s *modelSession, r *fsmpb.Result)
 		return func() { k.seq = m.lastSeq + 1 }, false
 	}
 	byPassword := slices.Contains(old.methods, verifiedMethod(false)) || slices.Contains(old.methods, verifiedMethod(true))
-	if c.Trusted && byPassword || old.rejectsAddress(c.Address) {
+	if (c.Trusted && byPassword) || old.rejectsAddress(c.Address) {
 		set(r, session.CodeIdempotencyMismatch, "Idempotency-Key")
 		return nil, true
 	}
@@ -483,7 +493,8 @@ func (m *model) record(name string, s *modelSession) {
 	}
 	s.auth = s.created
 	s.policy.latestCreation = max(s.policy.latestCreation, s.created)
-	if s.absoluteEnd = plus(s.created, s.policy.lifetime()); s.permanent {
+	s.absoluteEnd = plus(s.created, s.policy.lifetime())
+	if s.permanent {
 		s.absoluteEnd = never
 	}
 	m.sessions = append(m.sessions, s)
@@ -598,7 +609,7 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 	}
 	_, code := m.authorize(c.Caller, owner)
 	switch {
-	case code == session.CodeForbidden && c.Caller.OrOwner || code == "" && s == nil:
+	case (code == session.CodeForbidden && c.Caller.OrOwner) || (code == "" && s == nil):
 		set(r, session.CodeNotFound, "")
 	case code != "":
 		set(r, code, "caller")
@@ -664,7 +675,7 @@ func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 
 func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	roles := c.Roles.GetRoles()
-	if !isWellFormedSealedMD5Hash(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" {
+	if !isWellFormedSealedMD5Hash(c.Md5Verifier) || (len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "") {
 		set(r, session.CodeInvalid, "")
 		return
 	}
@@ -696,7 +707,7 @@ func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	}
 	stored, anyAdmin := u != nil && u.stored, false
 	for _, o := range m.users {
-		anyAdmin = anyAdmin || o.stored && slices.Contains(o.roles, admin)
+		anyAdmin = anyAdmin || (o.stored && slices.Contains(o.roles, admin))
 	}
 	// An admin can create an account for a user who has only sessions.
 	loggedIn := u != nil && len(m.of(func(s *modelSession) bool { return s.user == u && m.alive(s) })) > 0
@@ -717,11 +728,10 @@ func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	case strings.Contains(c.Name, "/") && !switches:
 		set(r, session.CodeInvalid, "user")
 		return
-	case (c.GetMd5Login() || c.Md5Login == nil && u != nil && u.md5) && !m.mayStore(c.Md5Verifier):
+	case (c.GetMd5Login() || (c.Md5Login == nil && u != nil && u.md5)) && !m.mayStore(c.Md5Verifier):
 		set(r, session.CodeConflict, "md5_login")
 		return
-	case m.lastAdmin(u) && (c.GetDisabled() || len(roles) > 0 && !slices.Contains(roles, admin) &&
-		c.Mode != fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN || c.Roles != nil && len(roles) == 0):
+	case m.lastAdmin(u) && (c.GetDisabled() || removesAdminRole(c, roles)):
 		set(r, session.CodeConflict, "user")
 		return
 	}
@@ -750,7 +760,7 @@ func (m *model) lastAdmin(u *modelUser) bool {
 func (m *model) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 	u := m.users[c.User]
 	switch {
-	case c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !isWellFormedSealedMD5Hash(c.Md5Verifier):
+	case (c.PasswordHash == "" && len(c.Md5Verifier) == 0) || !isWellFormedSealedMD5Hash(c.Md5Verifier):
 		set(r, session.CodeInvalid, "")
 	case u == nil || !u.stored || u.password == "" || u.version != c.ExpectedVersion:
 		set(r, session.CodeConflict, "user")
@@ -800,7 +810,7 @@ func (m *model) changeUser(u *modelUser, c *fsmpb.PutUser, roles []fsmpb.Role) {
 	if all || others {
 		m.markRevoked(u, false, except)
 	}
-	if all || others && (c.RevokePermanent || created) {
+	if all || (others && (c.RevokePermanent || created)) {
 		m.markRevoked(u, true, except)
 	}
 	for _, s := range m.of(func(s *modelSession) bool {
@@ -920,14 +930,14 @@ func merged(before map[string]string, changes []*fsmpb.AttributeChange) map[stri
 	return after
 }
 
-func impossibleIdle(ms *int64) bool { return ms != nil && (*ms < 0 || *ms > 0 && *ms < 1000) }
+func impossibleIdle(ms *int64) bool { return ms != nil && (*ms < 0 || (*ms > 0 && *ms < 1000)) }
 
 // isLonger reports whether an idle timeout is longer than the policy's.
 func (p *modelPolicy) isLonger(own int64) bool { return p.idle != 0 && (own == 0 || own > p.idle) }
 
 func (m *model) touchBatch(c *fsmpb.TouchBatch, r *fsmpb.Result) {
 	if slices.ContainsFunc(c.Touches, func(t *fsmpb.Touch) bool {
-		return len(t.Id) != 16 || t.UsedMs <= 0 || len(t.KeyHash) != 0 && len(t.KeyHash) != 32
+		return len(t.Id) != 16 || t.UsedMs <= 0 || badOptionalLen(t.KeyHash, 32)
 	}) {
 		set(r, session.CodeInvalid, "")
 		return
@@ -937,7 +947,7 @@ func (m *model) touchBatch(c *fsmpb.TouchBatch, r *fsmpb.Result) {
 		if heir := m.byKey(t.KeyHash); s == nil && heir != nil && heir.value != nil && heir.lastUse < heir.created {
 			s = heir
 		}
-		if s != nil && m.alive(s) && (s.value == nil || s.own == nil && t.TtlMs == 0 || s.own != nil && *s.own == t.TtlMs) {
+		if s != nil && m.alive(s) && (s.value == nil || s.hasTTL(t.TtlMs)) {
 			s.advance(min(t.UsedMs, m.clock), t.Tickle && s.value == nil)
 		}
 		if s != nil && m.alive(s) && s.value != nil && t.Timestamps != nil { // whose one change is the whole value
@@ -948,3 +958,21 @@ func (m *model) touchBatch(c *fsmpb.TouchBatch, r *fsmpb.Result) {
 		}
 	}
 }
+
+// hasTTL reports whether ms is the session's own idle timeout; 0 stands for none.
+func (s *modelSession) hasTTL(ms int64) bool {
+	if s.own == nil {
+		return ms == 0
+	}
+	return *s.own == ms
+}
+
+// removesAdminRole reports whether c, which sets the given roles, leaves its user without the role admin.
+func removesAdminRole(c *fsmpb.PutUser, roles []fsmpb.Role) bool {
+	if len(roles) == 0 {
+		return c.Roles != nil
+	}
+	return !slices.Contains(roles, admin) && c.Mode != fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN
+}
+
+func badOptionalLen(value []byte, n int) bool { return len(value) != 0 && len(value) != n }

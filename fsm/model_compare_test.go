@@ -37,7 +37,8 @@ func (m *model) respond(s *modelSession, r *fsmpb.Result) {
 		UserAgent:       s.agent,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, AttributesLocal: s.policy.local,
 	}
-	if st.Audience = string(contract.PolicyAudience(s.policy.name)); s.user.app != nil {
+	st.Audience = string(contract.PolicyAudience(s.policy.name))
+	if s.user.app != nil {
 		st.Audience = "redis"
 	}
 	if s.address != "" {
@@ -94,7 +95,8 @@ func asResult(r fsm.SessionRecord) *fsmpb.SessionState {
 		a := r.Address.As16()
 		st.Address = a[:]
 	}
-	if st.Label = r.Label; !r.Parent.IsZero() {
+	st.Label = r.Label
+	if !r.Parent.IsZero() {
 		st.Parent = r.Parent[:]
 	}
 	for _, role := range r.Roles {
@@ -139,7 +141,8 @@ func compareWithModel(t *testing.T, prepare func(*history)) {
 				commands := h.entry()
 				l.origin = pick(h, historyNodes)
 				want.origin = l.origin
-				if l.ends = 0; h.chance(20) {
+				l.ends = 0
+				if h.chance(20) {
 					l.ends = uint32(1 + h.IntN(20))
 				}
 				want.entryEnds = int(l.ends)
@@ -193,7 +196,7 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		r, ok := got.SessionByKey(keyOf(n))
 		compareSession(t, want, s, r, ok, bytesOf(keyOf(n)))
 		superseded, ok := got.SessionBySupersededKey(keyOf(n))
-		if s := want.bySupersededKey(bytesOf(keyOf(n))); ok != (s != nil) || ok && superseded.ID != s.id {
+		if s := want.bySupersededKey(bytesOf(keyOf(n))); ok != (s != nil) || (ok && superseded.ID != s.id) {
 			t.Fatalf("key %d is superseded: %v, want %v", n, ok, s != nil)
 		}
 		s = want.byID(bytesOf(idOf(n)))
@@ -209,7 +212,7 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	compareUsers(t, got, want)
 	compareValues(t, h, got, want)
 	at, ok := got.NextDeadlineMS()
-	if wantAt, wantOK := want.nextDeadline(); ok != wantOK || ok && at != wantAt {
+	if wantAt, wantOK := want.nextDeadline(); ok != wantOK || (ok && at != wantAt) {
 		t.Fatalf("next deadline %d %v, want %d %v", at, ok, wantAt, wantOK)
 	}
 	if l := got.Limits(); l.MaxSessions != want.limits.total || string(l.OnLimit) != onLimitNames[want.limits.onLimit] ||
@@ -274,7 +277,7 @@ func compareChallenges(t *testing.T, got *fsm.Machine, want *model) {
 		at := historyHour(int64(hour))
 		secret, known := got.ChallengeSecret(at)
 		i := slices.IndexFunc(want.secrets, func(s modelSecret) bool { return s.hour == at })
-		if known != (i >= 0) || known && string(secret) != want.secrets[i].secret {
+		if known != (i >= 0) || (known && string(secret) != want.secrets[i].secret) {
 			t.Fatalf("secret of %d: %q %v, want %v", at, secret, known, want.secrets)
 		}
 	}
@@ -382,7 +385,7 @@ func compareBackwards(t *testing.T, h *history, got *fsm.Machine, f session.Filt
 	for _, before := range []uint64{0, 1 + h.Uint64N(last+1)} {
 		limit := h.Uint64N(last+1) + 1
 		want := slices.DeleteFunc(slices.Clone(want), func(seq uint64) bool {
-			return before > 0 && seq >= before || seq > limit
+			return (before > 0 && seq >= before) || seq > limit
 		})
 		slices.Reverse(want)
 		var seqs []uint64
@@ -404,7 +407,7 @@ func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	t.Helper()
 	for name, u := range want.users {
 		a, ok := got.Application(name)
-		if ok != (u.app != nil) || ok && a.Realm != u.app.put.Settings.Realm {
+		if ok != (u.app != nil) || (ok && a.Realm != u.app.put.Settings.Realm) {
 			t.Fatalf("application %q: %+v %v", name, a, ok)
 		}
 		if ok && a.Usage.UsersRecognised != want.recognisesUsers(u) {
@@ -429,8 +432,9 @@ func compareKeys(t *testing.T, h *history, want *model, of *modelUser, run func(
 		if k.live != nil {
 			text = k.live.value.text
 		}
-		if end := want.tombstoneOf(k); k.foreign != (got.Err != nil) ||
-			!k.foreign && (got.Replies[0].Str != text || got.NeedsLog != (end != nil && !end.observed)) {
+		end := want.tombstoneOf(k)
+		needsLog := end != nil && !end.observed
+		if k.foreign != (got.Err != nil) || (!k.foreign && (got.Replies[0].Str != text || got.NeedsLog != needsLog)) {
 			t.Fatalf("key %d of %s: %+v, want %q and the tombstone %+v", n, of.name, got, text, end)
 		}
 	}
@@ -466,7 +470,8 @@ func compareUsers(t *testing.T, got *fsm.Machine, m *model) {
 		u := m.users[name]
 		active := len(m.of(func(s *modelSession) bool { return s.user == u && !s.revoked && m.knows(s) }))
 		r, ok := got.User(name)
-		if !ok || r.NoAccount == u.stored || r.Disabled != u.disabled || r.PasswordHash != u.password || r.MD5Login != u.md5 ||
+		if !ok || r.NoAccount == u.stored || r.Disabled != u.disabled || r.PasswordHash != u.password ||
+			r.MD5Login != u.md5 ||
 			string(r.Verifier) != u.verifier ||
 			r.Version != u.version ||
 			r.Sessions != active ||

@@ -152,7 +152,8 @@ func (m *model) giveBack(a *fsmpb.Attempt) {
 
 func (m *model) drain(name string, run uint64, share int64) {
 	if c := m.counter(name); c != nil && c.run == run {
-		if c.emptyAt -= share; c.emptyAt <= m.clock {
+		c.emptyAt -= share
+		if c.emptyAt <= m.clock {
 			m.counters = slices.DeleteFunc(m.counters, func(o *modelCounter) bool { return o == c })
 		}
 	}
@@ -259,7 +260,7 @@ func (m *model) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 }
 
 // isWellFormedSealedMD5Hash accepts a sealed MD5 or an empty value.
-func isWellFormedSealedMD5Hash(v []byte) bool { return len(v) == 0 || len(v) == 49 && v[0] == 0 }
+func isWellFormedSealedMD5Hash(v []byte) bool { return len(v) == 0 || (len(v) == 49 && v[0] == 0) }
 
 func (m *model) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) {
 	u := m.users[c.User]
@@ -303,8 +304,11 @@ func digestInheritedAttributeBlob(all ...fsm.Attribute) []byte {
 }
 
 func (m *model) mayStore(value []byte) bool {
-	return len(value) == 0 || value[0] != 0 ||
-		slices.Contains(m.sealKeys, sealedBy(string(value))) && sealedBy(string(value)) != 0
+	if len(value) == 0 || value[0] != 0 {
+		return true
+	}
+	key := sealedBy(string(value))
+	return key != 0 && slices.Contains(m.sealKeys, key)
 }
 
 // sealUses counts the values that are sealed with a key.

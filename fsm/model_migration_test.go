@@ -211,7 +211,8 @@ func (m *model) movedPolicies(c *fsmpb.BeginImport, r *fsmpb.Result) map[string]
 		put := proto.Clone(moved.Policy).(*fsmpb.PutPolicy)
 		put.Caller = system()
 		scratch.putPolicy(put, r)
-		if r.Payload = nil; r.Rejection != nil {
+		r.Payload = nil
+		if r.Rejection != nil {
 			return nil
 		}
 		scratch.policies[put.Name].version = moved.Version
@@ -310,7 +311,8 @@ func (m *model) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
 		}
 	}
 	for _, u := range fresh {
-		if m.users[u.name] = u; !u.stored {
+		m.users[u.name] = u
+		if !u.stored {
 			m.orphans = append(m.orphans, u)
 		}
 	}
@@ -480,7 +482,8 @@ func (m *model) migrated(at int64) *model {
 		to.policies[name] = &own
 	}
 	for _, s := range m.sessions {
-		if s.revoked || s.user.disabled || at >= s.deadline() || s.parent != nil && to.byID(s.parent.id[:]) == nil {
+		lostParent := s.parent != nil && to.byID(s.parent.id[:]) == nil
+		if s.revoked || s.user.disabled || at >= s.deadline() || lostParent {
 			continue
 		}
 		own := *s

@@ -180,7 +180,7 @@ func (m *model) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) {
 	p := m.policies[c.Name]
 	used := len(m.of(func(s *modelSession) bool { return s.policy == p })) > 0
 	for _, u := range m.users {
-		used = used || slices.Contains(u.policies, c.Name) || u.app != nil && u.app.put.Settings.Policy == c.Name
+		used = used || slices.Contains(u.policies, c.Name) || (u.app != nil && u.app.put.Settings.Policy == c.Name)
 	}
 	switch {
 	case p == nil:

@@ -111,8 +111,10 @@ func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 	}
 	n := uint64(0)
 	for _, s := range m.of(func(s *modelSession) bool {
-		return s.subject != "" && (len(c.SidHash) > 0 && s.sid == string(c.SidHash) ||
-			len(c.SidHash) == 0 && s.subject == string(c.SubjectHash))
+		if len(c.SidHash) > 0 {
+			return s.subject != "" && s.sid == string(c.SidHash)
+		}
+		return s.subject != "" && s.subject == string(c.SubjectHash)
 	}) {
 		if !m.alive(s) {
 			m.endNow(s, m.deathOf(s))
@@ -222,7 +224,8 @@ func (s *modelSession) rolesKept() []fsmpb.Role {
 
 // rolesDue are those that a rotation leaves it with.
 func (s *modelSession) rolesDue() []fsmpb.Role {
-	if s.parent != nil || !s.user.stored || len(s.methods) == 1 && s.methods[0] == fsmpb.Method_METHOD_SERVICE {
+	isTrustedOnly := len(s.methods) == 1 && s.methods[0] == fsmpb.Method_METHOD_SERVICE
+	if s.parent != nil || !s.user.stored || isTrustedOnly {
 		return s.roles
 	}
 	return s.user.roles
@@ -264,9 +267,9 @@ func orPlain(l *fsmpb.RoleList) []fsmpb.Role {
 
 func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	a := c.Reauthentication
-	if len(c.SuccessorHash) != 32 || len(c.SealedSuccessor) != 48 || a.GetTrusted() && (c.Caller == nil ||
-		a.UserVersion != 0 || a.External) ||
-		a != nil && !a.External && a.Roles != nil ||
+	badTrust := a.GetTrusted() && (c.Caller == nil || a.UserVersion != 0 || a.External)
+	hasStrayRoles := a != nil && !a.External && a.Roles != nil
+	if len(c.SuccessorHash) != 32 || len(c.SealedSuccessor) != 48 || badTrust || hasStrayRoles ||
 		badRoles(a.GetRoles()) {
 		set(r, session.CodeInvalid, "")
 		return
@@ -324,7 +327,8 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 		if a.Trusted {
 			method = fsmpb.Method_METHOD_SERVICE
 		}
-		if s.auth = m.clock; !slices.Contains(s.methods, method) {
+		s.auth = m.clock
+		if !slices.Contains(s.methods, method) {
 			s.methods = append(slices.Clone(s.methods), method)
 		}
 	}

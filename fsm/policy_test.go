@@ -140,7 +140,8 @@ func TestPolicy_CreateMergeDelete(t *testing.T) {
 	if got := l.m.Policies(); len(got) != 0 {
 		t.Fatalf("policies from nowhere: %+v", got)
 	}
-	if r := l.must(create(trustedLogin(1, "ann"))).GetSession(); r.IdleMs != policyfield.DefaultIdleTimeout.Milliseconds() {
+	r := l.must(create(trustedLogin(1, "ann"))).GetSession()
+	if r.IdleMs != policyfield.DefaultIdleTimeout.Milliseconds() {
 		t.Fatalf("before a policy is stored: %v", r)
 	}
 	web := timers("web", 60_000, 0, -1)

@@ -96,7 +96,7 @@ func capsOf(m *fsm.Machine, c *fsmpb.CreateSession) map[string]sessionCap {
 	caps := map[string]sessionCap{}
 	add := func(field string, limit int, f session.Filter) {
 		counted := p.PermanentCounted && field != "single_session" && field != "cluster"
-		if limit == 0 || c.Permanent && !counted {
+		if limit == 0 || (c.Permanent && !counted) {
 			return
 		}
 		of := sessionCap{limit: limit, onLimit: p.OnLimit}
@@ -107,7 +107,8 @@ func capsOf(m *fsm.Machine, c *fsmpb.CreateSession) map[string]sessionCap {
 			of.onLimit = m.Limits().OnLimit
 		}
 		of.all = census(m, f)
-		if f.Permanent = true; counted {
+		f.Permanent = true
+		if counted {
 			of.permanent = census(m, f)
 			of.all += of.permanent
 		}
@@ -177,7 +178,8 @@ func TestLimits_AreExact(t *testing.T) {
 					t.Fatalf("%s: rejected by %q: %+v; evicted %d", name, fieldOf(r), cap, ended)
 				}
 				if cap.onLimit.Evicts() {
-					if stuck++; cap.permanent < cap.limit {
+					stuck++
+					if cap.permanent < cap.limit {
 						t.Fatalf("%s: rejected by %q, which evicts: %+v", name, fieldOf(r), cap)
 					}
 				}

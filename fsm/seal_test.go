@@ -157,7 +157,8 @@ func TestSealQuery_ReachesAllNodes(t *testing.T) {
 	l.must(closeCluster())
 	q, a := sealQuery(), fsm.SealKeyReply{QueryID: 7, Node: "node-a", Opens: true}
 	applied := l.apply(q.Command(), a.Command())
-	if q.AtMS = l.clock; len(applied.SealQueries) != 1 || !reflect.DeepEqual(applied.SealQueries[0], q) {
+	q.AtMS = l.clock
+	if len(applied.SealQueries) != 1 || !reflect.DeepEqual(applied.SealQueries[0], q) {
 		t.Errorf("queries: got %+v, want %+v", applied.SealQueries, q)
 	}
 	if !slices.Equal(applied.SealReplies, []fsm.SealKeyReply{a}) {

@@ -299,7 +299,8 @@ func TestTouchBatch_UpdatesTimestampOfOtherwiseUnchangedValue(t *testing.T) {
 		a := newShop(t, fsm.Options{})
 		a.done(setText(1, "cart 3", "shop/ann"))
 		d := a.dryRun(setText(1, "cart 5", "shop/ann"))
-		if d.DeferRewrite(timestampUpdate("cart 5", 5, "3").Changes); d.NeedsLog {
+		d.DeferRewrite(timestampUpdate("cart 5", 5, "3").Changes)
+		if d.NeedsLog {
 			t.Fatal("the save needs the log")
 		}
 		a.done(setText(1, stored, "shop/ann"))

@@ -29,7 +29,7 @@ func rotating(t *testing.T) *log {
 func (l *log) wantOpens(key int, want bool) {
 	l.t.Helper()
 	r, ok := l.m.SessionByKey(keyOf(key))
-	if ok != want || ok && r.ID != idOf(1) {
+	if ok != want || (ok && r.ID != idOf(1)) {
 		l.t.Fatalf("key %d opens the session: %v, want %v (%+v)", key, ok, want, r)
 	}
 }
@@ -46,7 +46,7 @@ func TestRotate_KeyHasOneSuccessor(t *testing.T) {
 	l.clock += rotateGrace - 1
 	results = append(results, l.must(rotate(rotationRequest(1, 200))))
 	for i, r := range results {
-		if codeOf(r) != codeOK || i == 0 && len(r.Successors) != 0 {
+		if codeOf(r) != codeOK || (i == 0 && len(r.Successors) != 0) {
 			t.Fatalf("rotation %d: %v", i, r)
 		}
 		want := &fsmpb.Successor{Hash: bytesOf(keyOf(100)), Sealed: sealed(1, 100)}

@@ -124,7 +124,13 @@ func (g *treeFixture) walk(root sessionSlot) []sessionSlot {
 func (g *treeFixture) check(step string) {
 	g.t.Helper()
 	all := g.walk(g.root)
-	if !slices.IsSortedFunc(all, func(a, b sessionSlot) int { return map[bool]int{true: -1, false: 1}[g.tree.less(a, b)] }) {
+	compare := func(a, b sessionSlot) int {
+		if g.tree.less(a, b) {
+			return -1
+		}
+		return 1
+	}
+	if !slices.IsSortedFunc(all, compare) {
 		g.t.Fatalf("%s: %v is out of order", step, all)
 	}
 	if int(g.tree.size(g.root)) != len(g.in) || g.tree.oldest(g.root) != g.oldest(g.in) {
@@ -226,7 +232,8 @@ func trap(m *Machine, user string, first int) {
 		edge[n] = true
 	}
 	for n := sessionSlot(1); n < s.sessions.recs.Len; n++ {
-		if k := s.sessions.treap(ofUser).mutableNode(n); !edge[n] {
+		k := s.sessions.treap(ofUser).mutableNode(n)
+		if !edge[n] {
 			k.left, k.right = invalidSlot, invalidSlot
 		}
 	}
@@ -269,7 +276,8 @@ func TestRevokeUser_DoesBoundedWork(t *testing.T) {
 				t.Errorf("%d are dead and %d live, of %d", stateOf(m).sessions.revoked, stateOf(m).sessions.live, sessions)
 			}
 			for entry := 1; entry <= 2; entry++ {
-				if applied := do(t, m); len(applied.Ended) != DefaultRemovalsPerEntry || touched(m) > entry*DefaultRemovalsPerEntry {
+				applied := do(t, m)
+				if len(applied.Ended) != DefaultRemovalsPerEntry || touched(m) > entry*DefaultRemovalsPerEntry {
 					t.Errorf("entry %d ended %d and wrote to %d chunks", entry, len(applied.Ended), touched(m))
 				}
 			}

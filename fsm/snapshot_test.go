@@ -93,7 +93,10 @@ func readSomething(m *fsm.Machine, h *history) {
 func sample(t testing.TB) []byte {
 	t.Helper()
 	l, h := newLog(t, fsm.Options{RemovalsPerEntry: 1, Self: firstNode}), newHistory(1)
-	for st := l.m.Stats(); st.Sessions <= 10 || st.Users <= 2 || st.UsersWithoutAccount == 0 || st.Policies <= 2; st = l.m.Stats() {
+	isVaried := func(st fsm.Stats) bool {
+		return st.Sessions > 10 && st.Users > 2 && st.UsersWithoutAccount != 0 && st.Policies > 2
+	}
+	for !isVaried(l.m.Stats()) {
 		if l.index > 50_000 {
 			t.Fatal("the history never came to a state with users, sessions and policies in it")
 		}
@@ -304,7 +307,8 @@ func TestRestore_RejectsFutureLapse(t *testing.T) {
 		} {
 			forged := forge(t, data, block.Header, func(h *fsmpb.SnapshotHeader) {
 				p := h.PolicyStates[0]
-				if p.Idle = (&fsmpb.Lapse{UntilMs: c.lapsed, SpanMs: c.span}); inactivity {
+				p.Idle = &fsmpb.Lapse{UntilMs: c.lapsed, SpanMs: c.span}
+				if inactivity {
 					p.Idle, p.Inactivity = nil, p.Idle
 				}
 			})
@@ -370,7 +374,8 @@ func TestRestore_RejectsInvalidUTF8(t *testing.T) {
 		for {
 			field = ""
 			forged := forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) { corrupt(u) })
-			if forged = forge(t, forged, block.Sessions, func(s *fsmpb.SnapshotSession) { corrupt(s) }); field == "" {
+			forged = forge(t, forged, block.Sessions, func(s *fsmpb.SnapshotSession) { corrupt(s) })
+			if field == "" {
 				break
 			}
 			if m.Restore(bytes.NewReader(forged)) == nil {

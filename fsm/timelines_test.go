@@ -74,7 +74,7 @@ func (l *log) at(t *testing.T, now moment) {
 	c := touch(1)
 	c.GetTouchSession().Tickle, c.GetTouchSession().Address = now.do == "tickle", address
 	r := l.do(c)
-	if (codeOf(r) == codeUnauthenticated) != now.dead || !now.dead && codeOf(r) != codeOK {
+	if (codeOf(r) == codeUnauthenticated) != now.dead || (!now.dead && codeOf(r) != codeOK) {
 		t.Fatalf("%s at %v from %d: %v", now.do, now.at, now.from, r)
 	}
 	if st := r.GetSession(); now.expires != 0 && st.LastUseMs+st.IdleMs != start+now.expires.Milliseconds() {

@@ -87,7 +87,7 @@ func TestSeqLog_MatchesSortedList(t *testing.T) {
 		check()
 		probe := random.Uint64N(last + 2)
 		seq, _, ok := log.Get(log.Seek(probe))
-		if i, _ := slices.BinarySearch(want, probe); ok != (i < len(want)) || ok && seq != want[i] {
+		if i, _ := slices.BinarySearch(want, probe); ok != (i < len(want)) || (ok && seq != want[i]) {
 			t.Fatalf("seek %d found %d %v", probe, seq, ok)
 		}
 		if _, there := slices.BinarySearch(want, probe); (log.Find(probe) != 0) != there {
