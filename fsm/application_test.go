@@ -117,57 +117,6 @@ func formatOutcome(out fsm.TxOutcome) string {
 	return keyspacetest.Format(keyspace.Array(out.Replies...))
 }
 
-func TestSessionKey_ExpiresAfterTTLAndWindow(t *testing.T) {
-	t.Parallel()
-	a := newShop(t, fsm.Options{})
-	a.done(setText(1, "cart", "shop/ann"))
-	if records, _, _ := a.m.ListSessions(session.Filter{User: "shop/ann"}, 0, 0, 100, 100); len(records) != 1 ||
-		records[0].Application != "shop" || records[0].Anonymous || len(records[0].Attributes) != 0 {
-		t.Fatalf("ann has %+v", records)
-	}
-	if _, ok := a.m.SessionByKey(hashOf(1)); ok {
-		t.Fatal("the name opens the session as a key does")
-	}
-	a.clock += 61_874 // one millisecond less than a minute plus the window
-	a.apply()
-	a.wantText(1, "cart")
-	a.clock++
-	a.apply()
-	a.wantText(1, "")
-	a.done(setText(1, "again", "shop/ann")) // a timeout leaves no tombstone
-	a.wantText(1, "again")
-}
-
-func TestSessionKey_RenameKeepsIdentity(t *testing.T) {
-	t.Parallel()
-	a := newShop(t, fsm.Options{Events: true})
-	a.done(setText(1, "ann", "shop/ann"))
-	a.done(setText(2, "bob", "shop/bob"))
-	before, _, _ := a.m.ListSessions(session.Filter{Application: "shop"}, 0, 0, 100, 100)
-	a.exec(operation("rename", sessionKey(1), sessionKey(3)), operation("rename", sessionKey(2), sessionKey(1)),
-		operation("rename", sessionKey(3), sessionKey(2)))
-	a.wantText(1, "bob")
-	a.wantText(2, "ann")
-	after, _, _ := a.m.ListSessions(session.Filter{Application: "shop"}, 0, 0, 100, 100)
-	if len(after) != 2 || after[0].ID != before[0].ID || after[1].ID != before[1].ID {
-		t.Errorf("got %+v, want the sessions %+v", after, before)
-	}
-}
-
-func TestSessionKey_OfAnotherApplicationIsRejected(t *testing.T) {
-	t.Parallel()
-	a := newShop(t, fsm.Options{})
-	a.done(setText(1, "ann", "shop/ann"))
-	a.must(putApplication(application("forum", 1)))
-	forum := shop{log: a.log, key: 1}
-	for _, key := range []string{sessionKey(1), fsm.EncodeSessionKey(keyOf(0), "")} {
-		if out := forum.exec(operation("getdel", key)); out.Err == nil {
-			t.Errorf("got %s", formatOutcome(out))
-		}
-	}
-	a.wantText(1, "ann")
-}
-
 // No snapshot with a live session of a disabled account can be restored.
 func TestApplication_DisabledGetsNoKey(t *testing.T) {
 	t.Parallel()
@@ -177,36 +126,4 @@ func TestApplication_DisabledGetsNoKey(t *testing.T) {
 	put.Create, put.Salt = false, nil
 	a.wantCode(putApplication(put), session.CodeForbidden)
 	restored(t, snapshotOf(t, a.m), fsm.Options{})
-}
-
-// Limits never reject an application's write. Its anonymous sessions are evicted first, oldest first.
-func TestLimits_EvictAnonymousFirst(t *testing.T) {
-	t.Parallel()
-	a := newShop(t, fsm.Options{})
-	policy := timers(session.DefaultPolicyName, 1_800_000, 0, 0)
-	// with the default on_limit, which rejects
-	policy.MaxSessions, policy.MaxSessionsPerUser = ptr(uint32(5)), ptr(uint32(2))
-	a.must(putPolicy(policy))
-	save := func(n int, text, user string) {
-		t.Helper()
-		a.clock++
-		a.done(setText(n, text, user))
-	}
-	save(1, "ann", "shop/ann")
-	save(2, "anonymous", "")
-	save(3, "ann", "shop/ann")
-	save(4, "anonymous", "")
-	save(5, "ann", "shop/ann") // her third
-	a.wantText(1, "")
-	save(6, "bob", "shop/bob")
-	save(7, "bob", "shop/bob") // the sixth of all
-	a.wantText(2, "")
-	save(8, "anonymous", "")
-	a.wantText(4, "")
-	save(9, "cid", "shop/cid")
-	a.wantText(8, "")
-	save(10, "dora", "shop/dora") // no anonymous session is left
-	a.wantText(3, "")
-	save(1, "late", "shop/ann")
-	a.wantText(1, "") // evicted for good
 }

@@ -2,128 +2,16 @@ package fsm_test
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
-	"math/rand/v2"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	fsmentry "github.com/hydrastore/hydrastore/fsm/internal/entry"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-// Thousands of sessions of three policies, used and revoked at random, restored in between, end in the order (deadline,
-// id).
-func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
-	t.Parallel()
-	const sessions = 12_000
-	random := rand.New(rand.NewPCG(7, 8))
-	l := newLog(t, fsm.Options{})
-	l.must(putPolicy(timers("default", 60_000, 0, 0)))
-	l.must(putPolicy(timers("both", 50_000, 70_000, 1000)))
-	l.must(putPolicy(timers("age", 0, 65_000, 0)))
-	policies := []string{"default", "both", "age"}
-	for i := 0; i < sessions; i += 100 {
-		var commands []*fsmpb.Command
-		for j := range 100 {
-			c := trustedLogin(i+j, "user")
-			c.Policy = policies[random.IntN(3)]
-			commands = append(commands, create(c))
-		}
-		for range 60 {
-			commands = append(commands, touch(random.IntN(i+100)))
-		}
-		for range 20 {
-			commands = append(commands, revokeKey(random.IntN(i+100)))
-		}
-		l.apply(commands...)
-		l.clock += int64(random.IntN(3)) * 100
-	}
-	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 5})
-	// Lengthen all timers: unexpired sessions stay in order.
-	l.must(putPolicy(timers("both", 55_000, 80_000, 2000)))
-	type end struct {
-		id       session.ID
-		deadline int64
-	}
-	var want, got []end
-	for i := range sessions {
-		if r, ok := l.m.SessionByKey(keyOf(i)); ok {
-			want = append(want, end{r.ID, r.DeadlineMS})
-		}
-	}
-	slices.SortFunc(want, func(a, b end) int {
-		return cmp.Or(cmp.Compare(a.deadline, b.deadline), bytes.Compare(a.id[:], b.id[:]))
-	})
-	for len(got) < len(want) {
-		l.clock += int64(random.IntN(4000))
-		applied := l.apply()
-		if len(applied.Ended) > fsm.DefaultRemovalsPerEntry {
-			t.Fatalf("one entry ended %d", len(applied.Ended))
-		}
-		for _, e := range applied.Ended {
-			got = append(got, end{e.ID, e.DeadlineMS})
-		}
-		if next, ok := l.m.NextDeadlineMS(); ok != (len(got) < len(want)) || (ok && next != want[len(got)].deadline) {
-			t.Fatalf("next deadline is %d", next)
-		}
-	}
-	if !slices.Equal(got, want) {
-		t.Fatal("the sessions ended in another order")
-	}
-	if st := l.m.Stats(); st.Sessions != 0 || st.UsersWithoutAccount != 0 || st.Addresses != 0 || st.BlobBytes != 0 {
-		t.Fatalf("something is left: %+v", st)
-	}
-}
-
-// An entry removes as many sessions as its budget allows, up to the maximum. Entries without one use the default.
-func TestExpiry_EntryBudget(t *testing.T) {
-	t.Parallel()
-	const sessions = fsmentry.MaxRemovals + 500
-	l := newLog(t, fsm.Options{RemovalsPerEntry: 7})
-	for first := 0; first < sessions; first += 500 {
-		var commands []*fsmpb.Command
-		for n := first; n < min(first+500, sessions); n++ {
-			commands = append(commands, create(trustedLogin(n, fmt.Sprintf("user%d", n/100))))
-		}
-		l.apply(commands...)
-	}
-	l.clock += 24 * 3600_000
-	for _, c := range []struct {
-		budget uint32
-		want   int
-	}{{0, 7}, {1, 1}, {300, 300}, {fsmentry.MaxRemovals, fsmentry.MaxRemovals}, {300,
-		sessions - 7 - 1 - 300 - fsmentry.MaxRemovals}, {300, 0}} {
-		l.ends = c.budget
-		if len(l.apply().Ended) != c.want {
-			t.Errorf("an entry with budget %d left %d sessions, want it to remove %d", c.budget, l.m.Stats().Sessions, c.want)
-		}
-	}
-}
-
-func snapshotOf(t testing.TB, m *fsm.Machine) []byte {
-	t.Helper()
-	s := m.Snapshot()
-	defer s.Release()
-	var out bytes.Buffer
-	n, err := s.WriteTo(&out)
-	if err != nil || n != int64(out.Len()) {
-		t.Fatalf("write snapshot: %d bytes of %d, %v", n, out.Len(), err)
-	}
-	return out.Bytes()
-}
-
-func restored(t testing.TB, snapshot []byte, o fsm.Options) *fsm.Machine {
-	t.Helper()
-	m := fsm.New(o)
-	if err := m.Restore(bytes.NewReader(snapshot)); err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
 
 // A history gives the same snapshot whether applied whole or restored from a snapshot at any point, for any hash seed.
 func TestReplay_IsDeterministicFromAnySnapshot(t *testing.T) {
@@ -293,4 +181,184 @@ func candidateIDs(command *fsmpb.Command, recorded map[session.ID]bool) (made []
 		}
 	}
 	return made
+}
+
+func TestApply_IgnoresOtherEpoch(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(create(trustedLogin(1, "ann")))
+	data := encode(t, start+3600_000, revokeKey(1), create(trustedLogin(2, "bob")))
+	applied, err := l.m.Apply(l.index+1, term+1, data)
+	if err != nil || !applied.Ignored || applied.Batches != nil || applied.ClockMS != start {
+		t.Fatalf("got %+v, %v", applied, err)
+	}
+	if _, ok := l.m.SessionByKey(keyOf(1)); !ok {
+		t.Fatal("it was applied")
+	}
+	if _, ok := l.m.SessionByKey(keyOf(2)); ok || l.m.ClockMS() != start || l.m.Index() != l.index+1 {
+		t.Fatalf("it was applied: clock %d, index %d", l.m.ClockMS(), l.m.Index())
+	}
+	if _, err := l.m.Apply(l.index+1, term, data); err == nil {
+		t.Fatal("an index was applied twice")
+	}
+}
+
+func TestApply_ClockIsMonotonic(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.apply()
+	l.clock -= 10_000
+	if applied := l.apply(); applied.ClockMS != start || l.m.ClockMS() != start {
+		t.Fatalf("the clock is %d", applied.ClockMS)
+	}
+}
+
+func TestApply_MalformedCommandChangesNothing(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 1<<15)
+	at := func(change func(*fsmpb.CreateSession)) *fsmpb.Command {
+		c := trustedLogin(7, "bob")
+		change(c)
+		return create(c)
+	}
+	attributes := func(n, size int) (out []*fsmpb.Attribute) {
+		for i := range n {
+			out = append(out, &fsmpb.Attribute{Name: fmt.Sprintf("a%02d", i), Value: bytes.Repeat([]byte("x"), size)})
+		}
+		return out
+	}
+	key, id := bytesOf(keyOf(1)), bytesOf(idOf(1))
+	change := func(c *fsmpb.AttributeChange) *fsmpb.Command {
+		return patch(&fsmpb.PatchAttributes{KeyHash: key, Caller: system(), Changes: []*fsmpb.AttributeChange{c}})
+	}
+	put := func(f func(*fsmpb.PutUser)) *fsmpb.Command {
+		u := account("new", "hash")
+		f(u)
+		return putUser(u)
+	}
+	for name, c := range map[string]struct {
+		command *fsmpb.Command
+		want    session.Code
+	}{
+		"empty create": {create(&fsmpb.CreateSession{}), codeInvalid},
+		"short key":    {at(func(c *fsmpb.CreateSession) { c.KeyHash = c.KeyHash[1:] }), codeInvalid},
+		"long key":     {at(func(c *fsmpb.CreateSession) { c.KeyHash = append(c.KeyHash, 1) }), codeInvalid},
+		"short id":     {at(func(c *fsmpb.CreateSession) { c.Id = c.Id[1:] }), codeInvalid},
+		"no user":      {at(func(c *fsmpb.CreateSession) { c.User = "" }), codeInvalid},
+		"long user": {at(func(c *fsmpb.CreateSession) { c.User = long[:session.MaxUserNameBytes+1] }),
+			codeInvalid},
+		"IPv4 address":           {at(func(c *fsmpb.CreateSession) { c.Address = []byte{10, 0, 0, 1} }), codeInvalid},
+		"trusted without caller": {at(func(c *fsmpb.CreateSession) { c.Caller = nil }), codeInvalid},
+		"trusted with version":   {at(func(c *fsmpb.CreateSession) { c.UserVersion = 3 }), codeInvalid},
+		"local but not local":    {at(func(c *fsmpb.CreateSession) { c.WritesLocal = true }), codeInvalid},
+		"empty caller":           {at(func(c *fsmpb.CreateSession) { c.Caller = &fsmpb.Caller{} }), codeInvalid},
+		"key and system": {at(func(c *fsmpb.CreateSession) {
+			c.Caller = &fsmpb.Caller{System: true,
+				KeyHash: key}
+		}), codeInvalid},
+		"unknown role": {at(func(c *fsmpb.CreateSession) { c.Caller = callerKey(1, 9) }), codeInvalid},
+		"long user agent": {at(func(c *fsmpb.CreateSession) { c.UserAgent = long[:contract.MaxUserAgentBytes+1] }),
+			codeTooLarge},
+		"long policy name": {at(func(c *fsmpb.CreateSession) { c.Policy = long[:session.MaxPolicyNameBytes+1] }),
+			codeInvalid},
+		"no such policy": {at(func(c *fsmpb.CreateSession) { c.Policy = "missing" }), codeInvalid},
+		"short scope": {at(func(c *fsmpb.CreateSession) {
+			c.Idempotency = &fsmpb.Idempotency{ScopeHash: id,
+				BodyHash: key}
+		}), codeInvalid},
+		"long body hash": {at(func(c *fsmpb.CreateSession) {
+			c.Idempotency = &fsmpb.Idempotency{ScopeHash: key, BodyHash: append(bytes.Clone(key), 1)}
+		}), codeInvalid},
+		"used key":           {at(func(c *fsmpb.CreateSession) { c.KeyHash = key }), codeConflict},
+		"used id":            {at(func(c *fsmpb.CreateSession) { c.Id = id }), codeConflict},
+		"nameless attribute": {at(func(c *fsmpb.CreateSession) { c.Attributes = []*fsmpb.Attribute{{}} }), codeInvalid},
+		"repeated attribute": {at(func(c *fsmpb.CreateSession) {
+			c.Attributes = []*fsmpb.Attribute{{Name: "a"},
+				{Name: "a"}}
+		}), codeInvalid},
+		"many attributes": {at(func(c *fsmpb.CreateSession) { c.Attributes = attributes(session.MaxAttributes+1, 1) }),
+			codeTooLarge},
+		"large value": {at(func(c *fsmpb.CreateSession) {
+			c.Attributes = attributes(1,
+				contract.MaxAttributeBytes+1)
+		}), codeTooLarge},
+		"large together": {at(func(c *fsmpb.CreateSession) {
+			c.Attributes = attributes(5,
+				contract.DefaultAttributeBytes)
+		}), codeTooLarge},
+		"empty touch": {&fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{}}},
+			codeInvalid},
+		"touch from nowhere": {&fsmpb.Command{Kind: &fsmpb.Command_TouchSession{
+			TouchSession: &fsmpb.TouchSession{KeyHash: key, Address: id[:5]},
+		}}, codeInvalid},
+		"empty patch":         {patch(&fsmpb.PatchAttributes{}), codeInvalid},
+		"nameless change":     {change(&fsmpb.AttributeChange{Value: []byte("1")}), codeInvalid},
+		"deletes and sets":    {change(&fsmpb.AttributeChange{Name: "a", Value: []byte("1"), Delete: true}), codeInvalid},
+		"long attribute name": {change(&fsmpb.AttributeChange{Name: long[:session.MaxAttributeNameBytes+1]}), codeTooLarge},
+		"old version": {patch(&fsmpb.PatchAttributes{KeyHash: key, Caller: system(), IfVersion: ptr(uint64(1))}),
+			codeVersion},
+		"bearer may not": {patch(&fsmpb.PatchAttributes{KeyHash: key}), codeForbidden},
+		"empty revoke":   {revoke(&fsmpb.RevokeSession{}), codeInvalid},
+		"key and id":     {revoke(&fsmpb.RevokeSession{KeyHash: key, Id: id, Caller: system()}), codeInvalid},
+		"id on no word":  {revoke(&fsmpb.RevokeSession{Id: id}), codeUnauthenticated},
+		"id of nothing":  {revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(99)), Caller: system()}), codeNotFound},
+		"short ids":      {revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{id[1:]}, Caller: system()}), codeInvalid},
+		"many ids": {revokeMany(&fsmpb.RevokeSessions{Ids: make([][]byte, fsm.MaxRevokeIDs+1),
+			Caller: system()}), codeTooLarge},
+		"ids on no word":  {revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{id}}), codeUnauthenticated},
+		"user on no word": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann"}), codeUnauthenticated},
+		"except short": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: id[1:], Caller: system()}),
+			codeInvalid},
+		"revoke without user": {revokeUser(&fsmpb.RevokeUserSessions{Caller: system()}), codeInvalid},
+		"put without name":    {put(func(u *fsmpb.PutUser) { u.Name = "" }), codeInvalid},
+		"put somehow":         {put(func(u *fsmpb.PutUser) { u.Mode = 0 }), codeInvalid},
+		"put later mode":      {put(func(u *fsmpb.PutUser) { u.Mode = 9 }), codeInvalid},
+		"put again":           {put(func(u *fsmpb.PutUser) { u.Name = "ann" }), codeExists},
+		"second first admin":  {put(func(u *fsmpb.PutUser) { u.Mode = fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN }), codeExists},
+		"unknown user":        {put(func(u *fsmpb.PutUser) { u.Mode = fsmpb.PutUser_MODE_UPDATE }), codeNotFound},
+		"unknown user role": {put(func(u *fsmpb.PutUser) { u.Roles = &fsmpb.RoleList{Roles: []fsmpb.Role{0}} }),
+			codeInvalid},
+		"long password hash": {put(func(u *fsmpb.PutUser) { u.PasswordHash = ptr(long[:fsm.MaxPasswordHashBytes+1]) }),
+			codeTooLarge},
+		"missing policy": {put(func(u *fsmpb.PutUser) { u.Policies = &fsmpb.NameList{Names: []string{"missing"}} }),
+			codeInvalid},
+		"policy twice": {put(func(u *fsmpb.PutUser) {
+			u.Policies = &fsmpb.NameList{Names: []string{"default",
+				"default"}}
+		}), codeInvalid},
+		"many policies": {put(func(u *fsmpb.PutUser) {
+			u.Policies = &fsmpb.NameList{Names: make([]string, contract.MaxPoliciesPerUser+1)}
+		}), codeTooLarge},
+		"version of nothing":  {put(func(u *fsmpb.PutUser) { u.ExpectedVersion = ptr(uint64(1)) }), codeVersion},
+		"put on no word":      {put(func(u *fsmpb.PutUser) { u.Caller = nil }), codeUnauthenticated},
+		"delete unknown user": {deleteUser(&fsmpb.DeleteUser{Name: "unknown", Caller: system()}), codeNotFound},
+		"delete old version": {deleteUser(&fsmpb.DeleteUser{Name: "ann", ExpectedVersion: ptr(uint64(1)),
+			Caller: system()}), codeVersion},
+		"policy without end": {putPolicy(timers("p", 0, 0, 0)), codeInvalid},
+		"policy for aeons":   {putPolicy(timers("p", 1<<60, 0, 0)), codeInvalid},
+		"policy of no time":  {putPolicy(timers("p", 1, 0, 0)), codeInvalid},
+		"policy backwards":   {putPolicy(timers("p", -1000, 1000, 0)), codeInvalid},
+		"window over idle":   {putPolicy(timers("p", 1000, 0, 2000)), codeInvalid},
+		"policy misnamed":    {putPolicy(timers("No Name", 1000, 0, 0)), codeInvalid},
+		"half a policy": {putPolicy(&fsmpb.PutPolicy{Name: "p", Mode: fsmpb.PutPolicy_MODE_PUT,
+			IdleMs: ptr(int64(1000)), Caller: system()}), codeInvalid},
+		"merge with nothing": {putPolicy(&fsmpb.PutPolicy{Name: "p", Mode: fsmpb.PutPolicy_MODE_MERGE, Caller: system()}),
+			codeNotFound},
+		"policy in use": {deletePolicy(&fsmpb.DeletePolicy{Name: "default", Caller: system()}), codeConflict},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{})
+			admin := account("ann", "hash", fsmpb.Role_ROLE_ADMIN)
+			l.must(putUser(admin))
+			l.must(create(trustedLogin(1, "bob")))
+			l.apply()
+			before := snapshotOf(t, l.m)
+			l.wantCode(c.command, c.want)
+			// Only the index may differ.
+			if after := snapshotOf(t, l.m); !bytes.Equal(withoutIndex(t, after), withoutIndex(t, before)) {
+				t.Fatal("the state has changed")
+			}
+		})
+	}
 }

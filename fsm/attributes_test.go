@@ -1,11 +1,13 @@
 package fsm_test
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -165,4 +167,41 @@ func TestAttributesWrite_AllowsRetry(t *testing.T) {
 	}
 	login.KeyHash, login.Id, login.Idempotency = bytesOf(keyOf(3)), bytesOf(idOf(3)), nil
 	w.wantCode(create(login), codeForbidden)
+}
+
+// Identity provider tokens are long. Each node's settings determine how large attributes may be.
+func TestAttributes_UseNodeSizeLimit(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	value := func(n int) []byte { return bytes.Repeat([]byte("x"), n) }
+	set := func(sizeLimit uint32, name string, value []byte) *fsmpb.Command {
+		return patch(&fsmpb.PatchAttributes{
+			KeyHash: bytesOf(keyOf(1)), Caller: system(), MaxAttributesBytes: sizeLimit,
+			Changes: []*fsmpb.AttributeChange{{Name: name, Value: value, Delete: value == nil}},
+		})
+	}
+	const limit = contract.MaxAttributesBytes
+	first := trustedLogin(1, "ann")
+	first.Attributes = []*fsmpb.Attribute{{Name: "a", Value: value(contract.MaxAttributeBytes)}}
+	l.wantCode(create(first), codeTooLarge)
+	first.MaxAttributesBytes = limit
+	l.must(create(first))
+	l.wantCode(set(limit, "b", value(contract.MaxAttributeBytes+1)), codeTooLarge)
+	l.wantCode(set(limit, "b", value(contract.MaxAttributeBytes-1)), codeTooLarge) // with the names one byte too many
+	l.must(set(limit, "b", value(contract.MaxAttributeBytes-2)))
+	l.wantCode(set(1<<30, "c", value(1)), codeTooLarge)
+
+	// Under another node's lower limit, existing attributes stay and may change, but not grow.
+	l.wantCode(set(0, "c", value(1)), codeTooLarge)
+	l.must(set(0, "b", value(contract.MaxAttributeBytes-3)))
+	over := trustedLogin(2, "ann")
+	over.Replaces = bytesOf(keyOf(1))
+	if got := l.must(create(over)).GetSession().Attributes; len(got) != 2 ||
+		len(got[0].Value) != contract.MaxAttributeBytes {
+		t.Errorf("the next login inherits %d attributes", len(got))
+	}
+	snapshot := snapshotOf(t, l.m)
+	if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
+		t.Error("a restored state has another snapshot")
+	}
 }

@@ -1,21 +1,19 @@
 package fsm_test
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	fsmentry "github.com/hydrastore/hydrastore/fsm/internal/entry"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-// tickle returns the command that extends a session without counting as activity.
-func tickle(n int) *fsmpb.Command {
-	c := touch(n)
-	c.GetTouchSession().Tickle = true
-	return c
-}
 
 // with gives a policy's command more fields.
 func with(c *fsmpb.PutPolicy, more func(*fsmpb.PutPolicy)) *fsmpb.Command {
@@ -43,215 +41,6 @@ func (l *log) endsAt(n int, at int64, cause fsm.SessionEndCause) {
 		l.t.Fatalf("ended %+v, want session %d at %d by %v", ended, n, at, cause)
 	}
 	l.wantLive(n, false)
-}
-
-func TestTickle_ExtendsWithoutActivity(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(with(timers("default", 10_000, 0, 200), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(25_000)) }))
-	l.must(create(trustedLogin(1, "ann")))
-	for range 10 {
-		l.clock += 8000
-		if st := l.must(tickle(1)).GetSession(); st.LastUseMs != l.clock || st.LastActivityMs != start {
-			t.Fatalf("after a tickle: %v", st)
-		}
-		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
-	}
-	l.endsAt(1, start+25_000+60_000+200, fsm.CauseInactive)
-}
-
-func TestInactivity_ActivityConfirmsPrompt(t *testing.T) {
-	t.Parallel()
-	for name, activity := range map[string]*fsmpb.Command{
-		"a use":   touch(1),
-		"a patch": patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system()}),
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := newLog(t, fsm.Options{})
-			l.must(with(timers("default", 0, 0, 0), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(5000)) }))
-			l.must(create(trustedLogin(1, "ann")))
-			l.clock += 64_000
-			l.must(tickle(1))
-			l.clock += 999
-			if st := l.must(activity).GetSession(); st.LastActivityMs != l.clock || st.DeadlineMs != l.clock+65_000 {
-				t.Fatalf("after it: %v", st)
-			}
-			l.endsAt(1, l.clock+65_000, fsm.CauseInactive)
-		})
-	}
-}
-
-func TestTickle_DisabledExtendsNothing(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(with(timers("default", 10_000, 0, 0), func(p *fsmpb.PutPolicy) { p.NoTickle = ptr(true) }))
-	l.must(create(trustedLogin(1, "ann")))
-	l.clock += 5000
-	if st := l.must(tickle(1)).GetSession(); st.LastUseMs != start || !st.NoTickle {
-		t.Fatalf("after a tickle: %v", st)
-	}
-	l.endsAt(1, start+10_000, fsm.CauseIdle)
-}
-
-// A newly enabled inactivity timeout applies to active sessions, from their last use of any kind. Disabling it removes
-// it.
-func TestInactivity_AppliesWhenEnabled(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(putPolicy(timers("default", 300_000, 0, 0)))
-	for n := range 3 {
-		l.must(create(trustedLogin(n, "ann")))
-	}
-	l.clock += 100_000
-	l.must(tickle(1)) // no inactivity timeout yet
-	l.must(touch(2))
-	on := merge("default", func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(30_000)) })
-	l.must(on)
-	l.wantLive(0, false)
-	if ended := l.apply().Ended; len(ended) != 1 || ended[0].ID != idOf(0) || ended[0].Cause != fsm.CauseInactive {
-		t.Fatalf("ended %+v", ended)
-	}
-	l.clock += 80_000
-	l.must(tickle(1))
-	l.must(touch(2))
-	l.endsAt(1, start+100_000+90_000, fsm.CauseInactive)
-	l.must(merge("default", func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(0)) }))
-	l.endsAt(2, start+180_000+300_000, fsm.CauseIdle)
-}
-
-// Sessions that had expired when the inactivity timeout was lengthened or disabled stay dead, tickled or not.
-func TestInactivity_LongerTimeoutRevivesNothing(t *testing.T) {
-	t.Parallel()
-	for _, longer := range []int64{0, 600_000} {
-		t.Run(fmt.Sprint(longer), func(t *testing.T) {
-			t.Parallel()
-			l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
-			l.must(with(timers("default", 100_000, 0, 0), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(10_000)) }))
-			for n := range 6 {
-				l.must(create(trustedLogin(n, "ann")))
-			}
-			l.clock += 20_000
-			l.must(create(trustedLogin(10, "ann")))
-			l.must(tickle(1))
-			l.must(tickle(2))
-			l.clock += 49_999
-			l.must(tickle(3))
-			l.clock++
-			l.must(merge("default", func(p *fsmpb.PutPolicy) { p.InactivityMs = &longer })) // ends one of six
-			for range 2 {
-				for n := range 6 {
-					l.wantLive(n, false)
-					l.wantCode(touch(n), codeUnauthenticated)
-				}
-				l.m = restored(t, snapshotOf(t, l.m), fsm.Options{RemovalsPerEntry: 1})
-			}
-			l.wantLive(10, true)
-			if st := l.m.Stats(); st.Sessions != 1 {
-				t.Fatalf("the dead were not removed: %+v", st)
-			}
-		})
-	}
-}
-
-func TestBindAddress_Strict(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	strict := func(p *fsmpb.PutPolicy) { p.BindAddress = fsmpb.AddressBinding_ADDRESS_BINDING_STRICT }
-	l.must(with(timers("default", 10_000, 0, 0), strict))
-	l.must(putUser(account("root", "hash", fsmpb.Role_ROLE_ADMIN)))
-	l.wantCode(create(trustedLogin(1, "ann")), codeInvalid) // there is nothing to bind it to
-	from := func(n int, user string, address []byte) *fsmpb.Command {
-		c := trustedLogin(n, user)
-		c.Address = address
-		return create(c)
-	}
-	l.must(from(1, "ann", goldenAddress(1)))
-	root := loginRequest(2, "root", 12)
-	root.GetCreateSession().Address = goldenAddress(2)
-	l.must(root)
-	at := func(address []byte) *fsmpb.Command {
-		c := touch(1)
-		c.GetTouchSession().Address = address
-		return c
-	}
-	l.clock += 5000
-	for _, wrong := range [][]byte{goldenAddress(2), nil} {
-		if r := l.do(at(wrong)); codeOf(r) != codeUnauthenticated || fieldOf(r) != fieldOf(l.do(touch(77))) {
-			t.Fatalf("at %v: %v, want the result for an unknown key", wrong, r)
-		}
-		l.wantCode(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Address: wrong}), codeUnauthenticated)
-	}
-	// A service's own key is bound too, even in a trusted login.
-	by := trustedLogin(3, "bob")
-	by.Address, by.Caller = goldenAddress(3), callerKey(2, fsmpb.Role_ROLE_ADMIN)
-	by.Caller.Address = goldenAddress(9)
-	l.wantCode(create(by), codeUnauthenticated)
-	if st := l.must(at(goldenAddress(1))).GetSession(); st.LastUseMs != l.clock {
-		t.Fatalf("at the right address: %v", st)
-	}
-	// A logout always reports success, so it must take effect from any address.
-	if r := l.must(revokeKey(1)); r.GetCount() != 1 {
-		t.Fatalf("logout: %v", r)
-	}
-	l.endsAt(2, start+10_000, fsm.CauseIdle) // nothing at the wrong address kept it alive
-}
-
-// A retried login issues a new key for the first session. At another address that key would be invalid, and the first
-// key lost.
-func TestBindAddress_RejectsRetryFromOtherAddress(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(
-		with(
-			timers("default", 10_000, 0, 0),
-			func(p *fsmpb.PutPolicy) { p.BindAddress = fsmpb.AddressBinding_ADDRESS_BINDING_STRICT },
-		),
-	)
-	at := func(n int, address []byte) *fsmpb.Command {
-		c := trustedLogin(n, "ann")
-		c.Address, c.Idempotency = address, &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(100)), BodyHash: bytesOf(keyOf(101))}
-		return create(c)
-	}
-	l.must(at(1, goldenAddress(1)))
-	l.clock += 5000
-	if r := l.do(at(2, goldenAddress(2))); codeOf(r) != session.CodeIdempotencyMismatch ||
-		fieldOf(r) != "Idempotency-Key" {
-		t.Fatalf("at another address: %v", r)
-	}
-	l.wantLive(1, true)
-	l.wantLive(2, false)
-	if r, _ := l.m.SessionByKey(keyOf(1)); r.LastUseMS != start {
-		t.Fatalf("a login at a wrong address counted as a use: %+v", r)
-	}
-	if r := l.must(at(3, goldenAddress(1))); !r.Repeated {
-		t.Fatalf("at the right address: %v", r)
-	}
-	if _, ok := l.m.SessionByKey(keyOf(1)); ok {
-		t.Fatal("the first key opens the session still")
-	}
-}
-
-// An active session follows its policy, but one without a known address is never bound.
-func TestBindAddress_FollowsPolicy(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	known := trustedLogin(1, "ann")
-	known.Address = goldenAddress(1)
-	l.must(create(known))
-	l.must(create(trustedLogin(2, "ann")))
-	for _, c := range []struct {
-		binding fsmpb.AddressBinding
-		want    session.Code
-	}{
-		{fsmpb.AddressBinding_ADDRESS_BINDING_LOG, codeOK}, {fsmpb.AddressBinding_ADDRESS_BINDING_STRICT,
-			codeUnauthenticated},
-		{fsmpb.AddressBinding_ADDRESS_BINDING_OFF, codeOK},
-	} {
-		l.must(merge("default", func(p *fsmpb.PutPolicy) { p.BindAddress = c.binding }))
-		l.wantCode(touch(1), c.want)
-		l.wantCode(touch(2), codeOK)
-	}
 }
 
 func TestPermanent_EndsOnlyByRevocation(t *testing.T) {
@@ -313,31 +102,6 @@ func TestPermanent_EndsOnlyByRevocation(t *testing.T) {
 	}
 }
 
-func TestPermanent_RequiresPolicyPermission(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	c := trustedLogin(1, "ann")
-	c.Permanent = true
-	if r := l.do(create(c)); codeOf(r) != codeForbidden || fieldOf(r) != "permanent" {
-		t.Fatalf("got %v", r)
-	}
-	l.must(with(timers("keys", 5000, 0, 0), func(p *fsmpb.PutPolicy) { p.PermanentAllowed = ptr(true) }))
-	c.Policy = "keys"
-	l.must(create(c))
-	l.wantCode(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Caller: system()}), codeConflict)
-	if items, _, _ := l.m.ListSessions(session.Filter{}, 0, 0, 10, 100); len(items) != 0 {
-		t.Fatalf("listed among the others: %+v", items)
-	}
-	if at, ok := l.m.NextDeadlineMS(); ok {
-		t.Fatalf("something ends at %d", at)
-	}
-	// Withdrawing the permission does not affect existing sessions.
-	l.must(merge("keys", func(p *fsmpb.PutPolicy) { p.PermanentAllowed = ptr(false) }))
-	l.wantLive(1, true)
-	l.must(revokeKey(1))
-	l.must(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Caller: system()}))
-}
-
 func TestSession_IdleTimeoutOverride(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
@@ -386,38 +150,234 @@ func TestSession_IdleTimeoutOverride(t *testing.T) {
 	l.wantLive(3, false)
 }
 
-// usedAt sets the time at which a use happened.
-func usedAt(c *fsmpb.Command, at int64) *fsmpb.Command {
-	c.GetTouchSession().UsedMs = at
-	return c
+// Thousands of sessions of three policies, used and revoked at random, restored in between, end in the order (deadline,
+// id).
+func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
+	t.Parallel()
+	const sessions = 12_000
+	random := rand.New(rand.NewPCG(7, 8))
+	l := newLog(t, fsm.Options{})
+	l.must(putPolicy(timers("default", 60_000, 0, 0)))
+	l.must(putPolicy(timers("both", 50_000, 70_000, 1000)))
+	l.must(putPolicy(timers("age", 0, 65_000, 0)))
+	policies := []string{"default", "both", "age"}
+	for i := 0; i < sessions; i += 100 {
+		var commands []*fsmpb.Command
+		for j := range 100 {
+			c := trustedLogin(i+j, "user")
+			c.Policy = policies[random.IntN(3)]
+			commands = append(commands, create(c))
+		}
+		for range 60 {
+			commands = append(commands, touch(random.IntN(i+100)))
+		}
+		for range 20 {
+			commands = append(commands, revokeKey(random.IntN(i+100)))
+		}
+		l.apply(commands...)
+		l.clock += int64(random.IntN(3)) * 100
+	}
+	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 5})
+	// Lengthen all timers: unexpired sessions stay in order.
+	l.must(putPolicy(timers("both", 55_000, 80_000, 2000)))
+	type end struct {
+		id       session.ID
+		deadline int64
+	}
+	var want, got []end
+	for i := range sessions {
+		if r, ok := l.m.SessionByKey(keyOf(i)); ok {
+			want = append(want, end{r.ID, r.DeadlineMS})
+		}
+	}
+	slices.SortFunc(want, func(a, b end) int {
+		return cmp.Or(cmp.Compare(a.deadline, b.deadline), bytes.Compare(a.id[:], b.id[:]))
+	})
+	for len(got) < len(want) {
+		l.clock += int64(random.IntN(4000))
+		applied := l.apply()
+		if len(applied.Ended) > fsm.DefaultRemovalsPerEntry {
+			t.Fatalf("one entry ended %d", len(applied.Ended))
+		}
+		for _, e := range applied.Ended {
+			got = append(got, end{e.ID, e.DeadlineMS})
+		}
+		if next, ok := l.m.NextDeadlineMS(); ok != (len(got) < len(want)) || (ok && next != want[len(got)].deadline) {
+			t.Fatalf("next deadline is %d", next)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Fatal("the sessions ended in another order")
+	}
+	if st := l.m.Stats(); st.Sessions != 0 || st.UsersWithoutAccount != 0 || st.Addresses != 0 || st.BlobBytes != 0 {
+		t.Fatalf("something is left: %+v", st)
+	}
 }
 
-// A use can reach the log seconds later, with the next leader's time.
-func TestTouch_DelayedUseKeepsItsTime(t *testing.T) {
+// An entry removes as many sessions as its budget allows, up to the maximum. Entries without one use the default.
+func TestExpiry_EntryBudget(t *testing.T) {
+	t.Parallel()
+	const sessions = fsmentry.MaxRemovals + 500
+	l := newLog(t, fsm.Options{RemovalsPerEntry: 7})
+	for first := 0; first < sessions; first += 500 {
+		var commands []*fsmpb.Command
+		for n := first; n < min(first+500, sessions); n++ {
+			commands = append(commands, create(trustedLogin(n, fmt.Sprintf("user%d", n/100))))
+		}
+		l.apply(commands...)
+	}
+	l.clock += 24 * 3600_000
+	for _, c := range []struct {
+		budget uint32
+		want   int
+	}{{0, 7}, {1, 1}, {300, 300}, {fsmentry.MaxRemovals, fsmentry.MaxRemovals}, {300,
+		sessions - 7 - 1 - 300 - fsmentry.MaxRemovals}, {300, 0}} {
+		l.ends = c.budget
+		if len(l.apply().Ended) != c.want {
+			t.Errorf("an entry with budget %d left %d sessions, want it to remove %d", c.budget, l.m.Stats().Sessions, c.want)
+		}
+	}
+}
+
+func (l *log) wantLive(n int, want bool) {
+	l.t.Helper()
+	r, byKey := l.m.SessionByKey(keyOf(n))
+	_, byID := l.m.SessionByID(idOf(n))
+	if byKey != want || byID != want {
+		l.t.Fatalf("session %d is there by key: %v, by id: %v, want %v (%+v)", n, byKey, byID, want, r)
+	}
+}
+
+func TestSession_UseExtendsAndLogExpires(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(with(timers("default", 10_000, 0, 200), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(25_000)) }))
-	l.must(create(trustedLogin(1, "ann")))
-	for _, step := range []struct {
-		name           string
-		passed         int64
-		use            *fsmpb.Command
-		used, activity int64 // expected recorded times, relative to start
-	}{
-		{"a late use", 6000, usedAt(touch(1), start+1000), 1000, 1000},
-		{"a late tickle", 7000, usedAt(tickle(1), start+5000), 5000, 1000},
-		{"an activity before the last tickle", 8000, usedAt(touch(1), start+3000), 5000, 3000},
-		{"an activity before the last one", 8000, usedAt(touch(1), start+2000), 5000, 3000},
-		{"a tickle before the last use", 8000, usedAt(tickle(1), start+4000), 5000, 3000},
-		{"a node whose time is ahead", 9000, usedAt(touch(1), start+99_000), 9000, 9000},
-	} {
-		l.clock = start + step.passed
-		st := l.must(step.use).GetSession()
-		if st.LastUseMs != start+step.used || st.LastActivityMs != start+step.activity {
-			t.Errorf("%s: last use %d, last activity %d, want %d and %d",
-				step.name, st.LastUseMs-start, st.LastActivityMs-start, step.used, step.activity)
-		}
-		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
+	l.must(putPolicy(timers("default", 2000, 0, 100)))
+	made := l.must(create(trustedLogin(1, "ann"))).GetSession()
+	if made.DeadlineMs != start+2100 || made.Number != 1 || made.AbsoluteExpiryMs != 0 || made.CreatedMs != start {
+		t.Fatalf("created: %v", made)
 	}
-	l.endsAt(1, start+9000+10_000+200, fsm.CauseIdle)
+	l.clock += 2099
+	l.apply()
+	l.wantLive(1, true)
+	l.must(touch(1))
+	l.clock += 2099
+	l.apply()
+	if r, ok := l.m.SessionByKey(keyOf(1)); !ok || r.DeadlineMS != start+2099+2100 {
+		t.Fatalf("after the touch: %+v %v", r, ok)
+	}
+	l.clock++
+	applied := l.apply()
+	if len(applied.Ended) != 1 || applied.Ended[0].Cause != fsm.CauseIdle || applied.Ended[0].User != "ann" {
+		t.Fatalf("ended: %+v", applied.Ended)
+	}
+	l.wantLive(1, false)
+	l.wantCode(touch(1), codeUnauthenticated)
+}
+
+func TestSession_UseKeepsAbsoluteExpiry(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(putPolicy(timers("default", 2000, 5000, 0)))
+	l.must(create(trustedLogin(1, "ann")))
+	for range 4 {
+		l.clock += 1249
+		l.must(touch(1))
+	}
+	l.clock = start + 5000
+	if ended := l.apply().Ended; len(ended) != 1 || ended[0].Cause != fsm.CauseAbsolute ||
+		ended[0].DeadlineMS != start+5000 {
+		t.Fatalf("ended: %+v", ended)
+	}
+}
+
+// A session is invalid from the entry whose clock passes its deadline, even if it is removed later.
+func TestSession_InvalidBeforeRemoval(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{RemovalsPerEntry: 2})
+	l.must(putPolicy(timers("default", 2000, 0, 0)))
+	for i := range 7 {
+		l.must(create(trustedLogin(i, "ann")))
+	}
+	l.clock += 2000
+	if ended := len(l.apply().Ended); ended != 2 {
+		t.Fatalf("%d ended, want 2", ended)
+	}
+	for i := range 7 {
+		l.wantLive(i, false)
+	}
+	if items, _, done := l.m.ListSessions(session.Filter{}, 0, 0, 10, 100); len(items) != 0 || !done {
+		t.Fatalf("the list shows %d ended sessions", len(items))
+	}
+	if at, ok := l.m.NextDeadlineMS(); !ok || at != start+2000 {
+		t.Fatalf("next deadline %d %v", at, ok)
+	}
+	for _, want := range []int{2, 2, 1, 0} {
+		if ended := len(l.apply().Ended); ended != want {
+			t.Fatalf("%d ended, want %d", ended, want)
+		}
+	}
+}
+
+// G3: nothing that was in flight brings an ended session back.
+func TestSession_IsNeverRevived(t *testing.T) {
+	t.Parallel()
+	ends := map[string]*fsmpb.Command{
+		"logout":      revokeKey(1),
+		"by id":       revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()}),
+		"by ids":      revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(1))}, Caller: system()}),
+		"all of user": revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}),
+		"disabled": putUser(
+			&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true), Caller: system()},
+		),
+		"new password": putUser(
+			&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"), Caller: system()},
+		),
+		"deleted": deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}),
+	}
+	for name, end := range ends {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{RemovalsPerEntry: 1})
+			l.must(putUser(account("ann", "old")))
+			first := trustedLogin(1, "ann")
+			first.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(51))}
+			l.must(create(first))
+			// Later commands in the same entry do not find the session either.
+			repeated := patch(
+				&fsmpb.PatchAttributes{
+					KeyHash: bytesOf(keyOf(1)),
+					Caller:  nil,
+					Changes: []*fsmpb.AttributeChange{{Name: "a", Value: []byte("1")}},
+				},
+			)
+			results := l.apply(end, touch(1), repeated).Batches[0].Results
+			if codeOf(results[0]) != codeOK || codeOf(results[1]) != codeUnauthenticated ||
+				codeOf(results[2]) != codeUnauthenticated {
+				t.Fatalf("got %v", results)
+			}
+			l.wantLive(1, false)
+			// The old keys stay invalid after the user is enabled or recreated.
+			l.do(
+				putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(false), Caller: system()}),
+			)
+			l.do(putUser(account("ann", "other")))
+			l.wantLive(1, false)
+			l.wantCode(touch(1), codeUnauthenticated)
+			// A retried request creates a new session instead of reviving the old one.
+			retry := trustedLogin(2, "ann")
+			retry.Idempotency = first.Idempotency
+			r := l.must(create(retry))
+			if r.Repeated || r.GetSession().Number != 2 {
+				t.Fatalf("the retry got %v", r)
+			}
+			l.wantLive(1, false)
+			l.wantLive(2, true)
+			for range 5 {
+				l.apply()
+			}
+			if st := l.m.Stats(); st.Sessions != 1 || st.PendingPurges != 0 {
+				t.Fatalf("left: %+v", st)
+			}
+		})
+	}
 }

@@ -232,7 +232,7 @@ func TestMigration_PreservesBehaviour(t *testing.T) {
 				SealLast: want.cluster.LastSealKey,
 			}
 			after.index = second.index
-			for n := 0; second.m.Stats().UsersWithoutAccount > shellsOf(after); n++ {
+			for n := 0; second.m.Stats().UsersWithoutAccount > usersWithoutAccountOf(after); n++ {
 				second.apply()
 				if n > len(want.users) {
 					t.Fatal("users without account and session stay")
@@ -245,7 +245,7 @@ func TestMigration_PreservesBehaviour(t *testing.T) {
 	}
 }
 
-func shellsOf(m *model) int { return len(m.users) - m.accounts() }
+func usersWithoutAccountOf(m *model) int { return len(m.users) - m.accounts() }
 
 // applyAndCompare applies some entries of a history to a machine and its model, and compares them.
 func applyAndCompare(t *testing.T, h *history, l *log, want *model, entries int) {

@@ -20,6 +20,19 @@ const start = int64(1_700_000_000_000)
 
 const term = 3
 
+const (
+	codeOK              = session.Code("")
+	codeInvalid         = session.CodeInvalid
+	codeTooLarge        = session.CodeTooLarge
+	codeUnauthenticated = session.CodeUnauthenticated
+	codeForbidden       = session.CodeForbidden
+	codeNotFound        = session.CodeNotFound
+	codeExists          = session.CodeExists
+	codeConflict        = session.CodeConflict
+	codeVersion         = session.CodeVersionMismatch
+	codeIdempotency     = session.CodeIdempotencyMismatch
+)
+
 // log applies entries to a machine as a cluster would, and records them.
 type log struct {
 	t       testing.TB
@@ -299,3 +312,41 @@ func ptr[T any](v T) *T { return &v }
 func codeOf(r *fsmpb.Result) session.Code { return session.Code(r.GetRejection().GetCode()) }
 
 func fieldOf(r *fsmpb.Result) string { return r.GetRejection().GetField() }
+
+func snapshotOf(t testing.TB, m *fsm.Machine) []byte {
+	t.Helper()
+	s := m.Snapshot()
+	defer s.Release()
+	var out bytes.Buffer
+	n, err := s.WriteTo(&out)
+	if err != nil || n != int64(out.Len()) {
+		t.Fatalf("write snapshot: %d bytes of %d, %v", n, out.Len(), err)
+	}
+	return out.Bytes()
+}
+
+func restored(t testing.TB, snapshot []byte, o fsm.Options) *fsm.Machine {
+	t.Helper()
+	m := fsm.New(o)
+	if err := m.Restore(bytes.NewReader(snapshot)); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+// reinstall replaces the machine by one that was restored from its snapshot.
+func (l *log) reinstall() {
+	l.t.Helper()
+	data := snapshotOf(l.t, l.m)
+	l.m = fsm.New(fsm.Options{})
+	if err := l.m.Restore(bytes.NewReader(data)); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *log) wantField(c *fsmpb.Command, code session.Code, field string) {
+	l.t.Helper()
+	if r := l.do(c); codeOf(r) != code || fieldOf(r) != field {
+		l.t.Fatalf("%v: got %v %q, want %v %q", c, codeOf(r), fieldOf(r), code, field)
+	}
+}

@@ -170,7 +170,7 @@ func TestBeginImport_Preconditions(t *testing.T) {
 		begin("source")).Batches[0].Results[1]; fieldOf(
 		r,
 	) != "sessions" {
-		t.Errorf("with a session that is dead and not removed yet: got %v %q", codeOf(r), fieldOf(r))
+		t.Errorf("with a session that has ended and is not removed yet: got %v %q", codeOf(r), fieldOf(r))
 	}
 	l.apply()
 	l.must(closeCluster())

@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"bytes"
-	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -74,38 +73,6 @@ func TestKeyspace_ReplicasAgree(t *testing.T) {
 	}
 }
 
-// The compressed size depends on the compression library, and would tell a client about secrets in the value.
-func TestSessionKey_CompressionIsNotObservable(t *testing.T) {
-	t.Parallel()
-	const size = 5000
-	noise := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
-	type observed struct{ total, application, snapshot, afterDelete int64 }
-	observe := func(text string) (o observed) {
-		a := newShop(t, fsm.Options{})
-		a.done(setText(1, strings.Repeat("y", 2*size), "shop/1"))
-		a.done(setText(1, text, "shop/1"))
-		a.wantText(1, text)
-		snapshot := snapshotOf(t, a.m)
-		if !bytes.Contains(snapshot, []byte(text)) {
-			t.Errorf("the snapshot lacks the uncompressed value %.10q", text)
-		}
-		if got, want := restored(t, snapshot, fsm.Options{}).MemoryBytes(), a.m.MemoryBytes(); got != want {
-			t.Errorf("%.10q: got %d bytes after a restore, want %d", text, got, want)
-		}
-		o = observed{a.m.MemoryBytes(), a.m.Applications()[0].Usage.MemoryBytes, int64(len(snapshot)), 0}
-		a.done(operation("del", sessionKey(1)))
-		o.afterDelete = a.m.MemoryBytes()
-		return o
-	}
-	want := observe(string(noise))
-	for _, text := range []string{strings.Repeat("x", size), base64.StdEncoding.EncodeToString(noise)[:size]} {
-		if got := observe(text); got != want {
-			t.Errorf("%.10q: got %+v, want %+v as for random bytes", text, got, want)
-		}
-	}
-}
-
 func TestSnapshot_KeepsKeysThatChangeLater(t *testing.T) {
 	t.Parallel()
 	a := newShop(t, fsm.Options{})
@@ -141,113 +108,5 @@ func TestPlainKey_ExpiryAheadOfTheClockNeedsTheLog(t *testing.T) {
 	a.clock++
 	if !a.dryRun(get).NeedsLog {
 		t.Error("a read decided an expiry that a write in flight could still prevent")
-	}
-}
-
-func TestScript_ConflictReservesItsKeys(t *testing.T) {
-	t.Parallel()
-	a, incr := newShop(t, fsm.Options{}), operation("incr", fsm.EncodePlainKey("n"))
-	draft := func() *fsmpb.Transaction {
-		d, tx := a.m.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(0)}), transaction(0)
-		d.Begin(tx)
-		if _, err := d.Run(incr); err != nil {
-			t.Fatal(err)
-		}
-		d.End()
-		return tx
-	}
-	submit := func(what string, tx *fsmpb.Transaction, ticket uint64, wantDone bool) uint64 {
-		t.Helper()
-		c := &fsmpb.Transact{Caller: callerKey(0), Transactions: []*fsmpb.Transaction{tx}, Ticket: ticket}
-		r := a.must(transact(c)).GetTransact()
-		if (len(r.Outcomes) == 1) != wantDone || (r.Ticket == 0) != wantDone {
-			t.Fatalf("%s: got %v", what, r)
-		}
-		return r.Ticket
-	}
-	stale := draft()
-	a.done(incr)
-	first := submit("a stale script", stale, 0, false)
-	second := submit("a command behind it", transaction(0, incr), 0, false)
-	a.done(operation("incr", fsm.EncodePlainKey("other")))
-	if a.m.IsKeyReservationBlocked("shop", first) || !a.m.IsKeyReservationBlocked("shop", second) {
-		t.Fatal("the tickets are not served in order")
-	}
-	submit("the retry", draft(), first, true)
-	submit("a script behind the command, whose node then fails", draft(), 0, false)
-	submit("the command", transaction(0, incr), second, true)
-	a.clock += 1501
-	if got := formatOutcome(a.exec(incr)); got != "[4]" {
-		t.Errorf("after the reservation has expired: got %s, want [4]", got)
-	}
-}
-
-func reportMemory(bytes int64, departed string) *fsmpb.Command {
-	return &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
-		ReportMemory: &fsmpb.ReportMemory{Bytes: bytes, Departed: departed},
-	}}
-}
-
-func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.wantCode(reportMemory(-1, ""), session.CodeInvalid)
-	for _, step := range []struct {
-		node, departed string
-		mib, budgetMiB int64
-	}{
-		{"a", "", 1024, 256}, {"b", "", 4096, 256}, {"c", "", 256, 16}, {"c", "", 700, 148},
-		{"b", "a", 4096, 148}, {"b", "c", 4096, 1280},
-	} {
-		l.origin = step.node
-		l.must(reportMemory(step.mib<<20, step.departed))
-		l.reinstall()
-		if got := l.m.MinMemoryNode().BudgetBytes(); got != step.budgetMiB<<20 {
-			t.Errorf("%+v: got a budget of %d bytes", step, got)
-		}
-	}
-}
-
-// A replica that counted other bytes after a restore would reject other commands.
-func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(testutil.Count(3, 20)) {
-		l, h := newLog(t, fsm.Options{}), newHistory(seed)
-		for range 20 {
-			for range 50 {
-				l.clock += h.advance()
-				noteVersions(h, l.apply(h.entry()...))
-			}
-			want := l.m.MemoryBytes()
-			l.reinstall()
-			if l.m.MemoryBytes() != want {
-				t.Fatalf("seed %d, entry %d: got %d bytes after a restore, want %d", seed, l.index, l.m.MemoryBytes(), want)
-			}
-		}
-	}
-}
-
-// The replies of both scripts are independent of the state, so only their times can order them.
-func TestScriptTime_ConflictsOnlyOnWrittenKeys(t *testing.T) {
-	t.Parallel()
-	a := newShop(t, fsm.Options{})
-	commits := func(micros int64, key string) bool {
-		tx := transaction(1, fsm.TimeOperation(micros), operation("set", fsm.EncodePlainKey(key), "1"))
-		c := &fsmpb.Transact{Caller: callerKey(0), Transactions: []*fsmpb.Transaction{tx}}
-		return len(a.must(transact(c)).GetTransact().Outcomes) == 1
-	}
-	now := a.clock * 1000
-	for _, step := range []struct {
-		micros int64
-		key    string
-		want   bool
-	}{{now + 5, "a", true}, {now + 5, "a", false}, {now + 4, "a", false}, {now + 4, "b", true}, {now + 6, "a", true}} {
-		if got := commits(step.micros, step.key); got != step.want {
-			t.Errorf("%s at +%d µs: committed is %t, want %t", step.key, step.micros-now, got, step.want)
-		}
-	}
-	replica := restored(t, snapshotOf(t, a.m), fsm.Options{})
-	if got := replica.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(0)}).EarliestTime(); got != now+7 {
-		t.Errorf("after a restore, the next script sees +%d µs, want +7", got-now)
 	}
 }

@@ -109,7 +109,7 @@ func TestMigration_ClosedClusterIsFrozen(t *testing.T) {
 }
 
 // Within the entry that reopens a cluster, before any removal, limits count only active sessions.
-func TestMigration_LimitsIgnoreDeadAfterReopen(t *testing.T) {
+func TestMigration_LimitsIgnoreEndedAfterReopen(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	policy := timers("default", 60_000, 0, 0)

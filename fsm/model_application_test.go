@@ -65,7 +65,7 @@ func (m *model) ban(s *modelSession) {
 }
 
 func (m *model) awaitsBan(s *modelSession) bool {
-	return s != nil && s.value != nil && !s.isAnonymous() && !m.alive(s) && (s.revoked || m.deathOf(s) == fsm.CauseUser)
+	return s != nil && s.value != nil && !s.isAnonymous() && !m.alive(s) && (s.revoked || m.endCause(s) == fsm.CauseUser)
 }
 
 func (m *model) banRevoked() {
@@ -75,7 +75,7 @@ func (m *model) banRevoked() {
 }
 
 func (m *model) isBanned(k foundKey, user string) bool {
-	return m.bans[modelBan{k.hash, user}] > m.clock || (m.awaitsBan(k.dead) && k.dead.user.name == user)
+	return m.bans[modelBan{k.hash, user}] > m.clock || (m.awaitsBan(k.ended) && k.ended.user.name == user)
 }
 
 const revokedSession = "NOPERM this session was revoked"
@@ -218,10 +218,10 @@ const malformedOperation = "ERR malformed operation"
 
 // foundKey is a session key with what is recorded under it.
 type foundKey struct {
-	hash       session.KeyHash
-	prefix     string
-	live, dead *modelSession
-	foreign    bool
+	hash        session.KeyHash
+	prefix      string
+	live, ended *modelSession
+	foreign     bool
 }
 
 func (m *model) lookup(of *modelUser, db uint32, key []byte) (k foundKey) {
@@ -235,19 +235,21 @@ func (m *model) lookup(of *modelUser, db uint32, key []byte) (k foundKey) {
 	case m.alive(s):
 		k.live = s
 	default:
-		k.dead = s
+		k.ended = s
 	}
 	return k
 }
 
-func (m *model) removeDead(k foundKey) {
-	if k.dead != nil {
-		m.endNow(k.dead, m.deathOf(k.dead))
+func (m *model) removeEnded(k foundKey) {
+	if k.ended != nil {
+		m.endNow(k.ended, m.endCause(k.ended))
 	}
 }
 
 func (m *model) tombstoneOf(k foundKey) *modelTombstone {
-	if s := k.dead; s != nil && !s.isAnonymous() && (m.deathOf(s) == fsm.CauseUser || m.deathOf(s) == fsm.CauseAbsolute) {
+	s := k.ended
+	hasUser := s != nil && !s.isAnonymous()
+	if hasUser && (m.endCause(s) == fsm.CauseUser || m.endCause(s) == fsm.CauseAbsolute) {
 		return &modelTombstone{user: s.user.name, seq: s.seq}
 	}
 	return m.endOf(k.hash)
@@ -262,7 +264,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 	case op.Name == "set":
 		return m.setValue(of, tx, k)
 	case op.Name == "get":
-		m.removeDead(k)
+		m.removeEnded(k)
 		if end := m.endOf(k.hash); end != nil {
 			end.observed = true
 		}
@@ -272,7 +274,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 		}
 		return reply, ""
 	case s == nil:
-		m.removeDead(k)
+		m.removeEnded(k)
 		if op.Name == "rename" {
 			return keyspace.ErrorReply(keyspace.Error("ERR no such key")), ""
 		}
@@ -311,7 +313,7 @@ func (m *model) renew(s *modelSession, ttl int64) {
 
 // replace ends a session whose key gets another one.
 func (m *model) replace(k foundKey, anonymous bool) {
-	m.removeDead(k)
+	m.removeEnded(k)
 	if k.live != nil && anonymous {
 		m.removeFor(k.live, fsm.CauseLogout)
 	} else if k.live != nil {
@@ -359,7 +361,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 	case nx && old != nil:
 		return reply, ""
 	case !nx && (m.isBanned(k, owner) || m.isStale(k, op.Hints[0])):
-		m.removeDead(k)
+		m.removeEnded(k)
 		return keyspace.OK(), ""
 	case owner == of.name+"/":
 		return reply, malformedOperation
@@ -387,7 +389,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 	if ttl == keepTTL && old != nil && old.own != nil {
 		s.own, s.ownWindow, s.lastUse, s.activity = old.own, old.ownWindow, old.lastUse, old.lastUse
 	}
-	m.enforceQuotasFor(s, owner == "")
+	m.enforceLimitsFor(s, owner == "")
 	m.record(appUser, s)
 	if owner != "" {
 		of.app.recognisesUsers = true
@@ -435,8 +437,8 @@ func (m *model) inKnownRealm(appUser string) bool {
 	return false
 }
 
-// enforceQuotasFor evicts sessions of the same application.
-func (m *model) enforceQuotasFor(s *modelSession, anonymous bool) {
+// enforceLimitsFor evicts sessions of the same application.
+func (m *model) enforceLimitsFor(s *modelSession, anonymous bool) {
 	m.pinned = s.user
 	meets := *s
 	if anonymous {
@@ -445,11 +447,11 @@ func (m *model) enforceQuotasFor(s *modelSession, anonymous bool) {
 	for _, l := range m.limitsOf(&meets) {
 		l.onLimit = oldest
 		for n := 0; m.count(l) >= l.limit; n++ {
-			dead := m.dead(l)
-			if dead == nil || !m.spend(n) {
+			ended := m.firstEnded(l)
+			if ended == nil || !m.spend(n) {
 				break
 			}
-			m.endNow(dead, m.deathOf(dead))
+			m.endNow(ended, m.endCause(ended))
 		}
 		for n := 0; m.count(l) >= l.limit && m.spend(n); n++ {
 			victim, cause := m.applicationVictim(l, s, anonymous), l.cause
@@ -457,7 +459,7 @@ func (m *model) enforceQuotasFor(s *modelSession, anonymous bool) {
 				break
 			}
 			if !m.alive(victim) {
-				cause = m.deathOf(victim)
+				cause = m.endCause(victim)
 			}
 			m.endNow(victim, cause)
 		}

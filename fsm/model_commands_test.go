@@ -374,7 +374,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	if chosen != nil && s.confined && chosen.policy != p {
 		chosen = nil
 	}
-	if !m.enforceQuotas(s, old, chosen, r) {
+	if !m.enforceLimits(s, old, chosen, r) {
 		return
 	}
 	if old != nil && old.user == u {

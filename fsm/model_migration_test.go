@@ -469,7 +469,7 @@ func (m *model) adopt(u *modelUser) {
 }
 
 // migrated returns the model of a cluster that imported everything active at the given time. Short-lived records,
-// sequence numbers and dead sessions are not migrated.
+// sequence numbers and ended sessions are not migrated.
 func (m *model) migrated(at int64) *model {
 	to := newModel(m.ends)
 	to.clock, to.gracesUntil, to.floor, to.version, to.limits, to.limitsVersion =

@@ -141,7 +141,7 @@ func (m *model) changePolicy(p *modelPolicy, next modelPolicy) {
 	p.mayLonger, p.local = next.mayLonger, next.local
 }
 
-// lapseQuiet keeps sessions dead that had expired through inactivity when that timeout was lengthened.
+// lapseQuiet keeps sessions ended that had expired through inactivity when that timeout was lengthened.
 func (p *modelPolicy) lapseQuiet(under []*modelSession, span, clock int64) {
 	lapsed := func(s *modelSession) bool { return s.lapsedQuiet }
 	if !slices.ContainsFunc(under, lapsed) {

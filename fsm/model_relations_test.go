@@ -117,7 +117,7 @@ func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 		return s.subject != "" && s.subject == string(c.SubjectHash)
 	}) {
 		if !m.alive(s) {
-			m.endNow(s, m.deathOf(s))
+			m.endNow(s, m.endCause(s))
 			continue
 		}
 		before := len(m.sessions)

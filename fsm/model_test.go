@@ -433,7 +433,7 @@ func (m *model) endOne() (*fsm.EndedSession, bool) {
 		s := slices.MinFunc(due, func(a, b *modelSession) int {
 			return cmp.Or(cmp.Compare(a.deadline(), b.deadline()), bytes.Compare(a.id[:], b.id[:]))
 		})
-		return m.end(s, m.deathOf(s)), true
+		return m.end(s, m.endCause(s)), true
 	}
 	if len(m.purges) == 0 && len(m.orphans) > 0 {
 		m.dropIfUnused(m.orphans[0])
@@ -454,8 +454,8 @@ func (m *model) endOne() (*fsm.EndedSession, bool) {
 	return nil, true
 }
 
-// deathOf is why a dead session is dead.
-func (m *model) deathOf(s *modelSession) fsm.SessionEndCause {
+// endCause returns why a session has ended.
+func (m *model) endCause(s *modelSession) fsm.SessionEndCause {
 	if s.deadline() > m.clock {
 		return fsm.CauseUser
 	}

@@ -2,20 +2,13 @@ package fsm_test
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
-	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
-
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -159,77 +152,6 @@ func oneOfEach(l *log) {
 	}
 }
 
-// wantRestoreRejected checks that Restore fails and keeps the old state.
-func wantRestoreRejected(t *testing.T, m *fsm.Machine, data []byte) {
-	t.Helper()
-	before := snapshotOf(t, m)
-	err := m.Restore(bytes.NewReader(data))
-	if err == nil || !strings.HasPrefix(err.Error(), "restore state: ") {
-		t.Fatalf("restored %d bytes of corrupt data: %v", len(data), err)
-	}
-	if !bytes.Equal(snapshotOf(t, m), before) {
-		t.Fatalf("%v: and the old state has changed", err)
-	}
-}
-
-func TestRestore_RejectsCorruptSnapshot(t *testing.T) {
-	t.Parallel()
-	data := sample(t)
-	l := newLog(t, fsm.Options{})
-	l.must(create(trustedLogin(1, "ann")))
-	random := rand.New(rand.NewPCG(1, 1))
-	for range 400 {
-		flipped := bytes.Clone(data)
-		flipped[random.IntN(len(data))] ^= 1 << random.IntN(8)
-		wantRestoreRejected(t, l.m, flipped)
-		wantRestoreRejected(t, l.m, data[:random.IntN(len(data))])
-	}
-	for name, corrupt := range map[string][]byte{
-		"nothing":       nil,
-		"another file":  []byte("SQLite format 3\x00 and so on, for a while"),
-		"later version": append([]byte("HYDRAFSM\x7f\x00\x00\x00"), data[12:]...),
-		"huge block":    append(bytes.Clone(data[:13]), 0xff, 0xff, 0xff, 0xff),
-		"empty block":   append(bytes.Clone(data[:13]), 0, 0, 0, 0),
-		"no trailer":    data[:len(data)-trailerBytes],
-		"twice":         append(bytes.Clone(data[:len(data)-trailerBytes]), data[12:]...),
-	} {
-		t.Run(name, func(t *testing.T) { wantRestoreRejected(t, l.m, corrupt) })
-	}
-}
-
-// trailerBytes is the length of a snapshot's last block.
-const trailerBytes = 5 + 4 + 4
-
-// Two snapshots of the same shape: a block of one in the other passes every checksum but the trailer's.
-func TestRestore_RejectsForeignBlock(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(create(trustedLogin(1, "ann")))
-	one := snapshotOf(t, l.m)
-	l.clock += 5000
-	l.must(touch(1))
-	two := snapshotOf(t, l.m)
-	headerEnd := func(data []byte) uint32 { return 12 + 5 + binary.LittleEndian.Uint32(data[13:]) + 4 }
-	wantRestoreRejected(t, l.m, append(bytes.Clone(two[:headerEnd(two)]), one[headerEnd(one):]...))
-	if err := l.m.Restore(bytes.NewReader(append(bytes.Clone(one[:headerEnd(one)]),
-		one[headerEnd(one):]...))); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestRestore_StopsAtTrailer(t *testing.T) {
-	t.Parallel()
-	data := sample(t)
-	r := strings.NewReader(string(data) + "next section")
-	m := fsm.New(fsm.Options{})
-	if err := m.Restore(r); err != nil || r.Len() != len("next section") {
-		t.Fatalf("%d bytes are left, %v", r.Len(), err)
-	}
-	if !bytes.Equal(snapshotOf(t, m), data) {
-		t.Fatal("another state was restored")
-	}
-}
-
 type brokenWriter struct{ left int }
 
 var errBroken = errors.New("disk is full")
@@ -291,131 +213,11 @@ func TestSnapshot_ReleaseFreesMemory(t *testing.T) {
 	}
 }
 
-// A lapse covers only sessions that had already expired. One in the future would end active sessions.
-func TestRestore_RejectsFutureLapse(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.apply()
-	data := snapshotOf(t, l.m)
-	for _, inactivity := range []bool{false, true} {
-		for _, c := range []struct {
-			lapsed, span int64
-			isValid      bool
-		}{
-			{start - 1000, 1000, true}, {start - 999, 1000, false}, {start + 1, 1000, false}, {start - 1000, 0, false}, {-1,
-				1000, false}, {-2, 1000, false},
-		} {
-			forged := forge(t, data, block.Header, func(h *fsmpb.SnapshotHeader) {
-				p := h.PolicyStates[0]
-				p.Idle = &fsmpb.Lapse{UntilMs: c.lapsed, SpanMs: c.span}
-				if inactivity {
-					p.Idle, p.Inactivity = nil, p.Idle
-				}
-			})
-			if !c.isValid {
-				wantRestoreRejected(t, l.m, forged)
-			} else if err := fsm.New(fsm.Options{}).Restore(bytes.NewReader(forged)); err != nil {
-				t.Errorf("lapsed %d, span %d: %v", c.lapsed-start, c.span, err)
-			}
-		}
-	}
-}
-
-// Versions and session numbers beyond their counters are rejected, because the next change would reuse them.
-func TestRestore_RejectsFutureVersions(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
-	l.must(putUser(account("ann", "$hash")))
-	l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(77)), Caller: system()}))
-	limits := l.index
-	l.must(create(trustedLogin(1, "bob")))
-	l.must(create(trustedLogin(2, "bob")))
-	data := snapshotOf(t, l.m)
-	header := func(change func(*fsmpb.SnapshotHeader)) []byte { return forge(t, data, block.Header, change) }
-	sessions := func(change func(*fsmpb.SnapshotSession)) []byte { return forge(t, data, block.Sessions, change) }
-	for name, corrupt := range map[string][]byte{
-		"a policy's version":  header(func(h *fsmpb.SnapshotHeader) { h.Cluster.Policies[0].Version = limits + 1 }),
-		"the limits' version": header(func(h *fsmpb.SnapshotHeader) { h.Cluster.Limits.Version++ }),
-		"a user's version": forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) {
-			if u.User.Account != nil {
-				u.User.Account.Version = limits + 1
-			}
-		}),
-		"a number twice":            sessions(func(s *fsmpb.SnapshotSession) { s.Session.Number = 1 }),
-		"numbers against the order": sessions(func(s *fsmpb.SnapshotSession) { s.Session.Number = 3 - s.Seq }),
-		"a future sequence number":  sessions(func(s *fsmpb.SnapshotSession) { s.Seq++ }),
-		"invalid UTF-8":             sessions(func(s *fsmpb.SnapshotSession) { s.Session.UserAgent = "a\xffn" }),
-	} {
-		t.Run(name, func(t *testing.T) {
-			if bytes.Equal(corrupt, data) {
-				t.Fatal("the snapshot was not modified")
-			}
-			wantRestoreRejected(t, l.m, corrupt)
-		})
-	}
-}
-
-func TestRestore_RejectsInvalidUTF8(t *testing.T) {
-	t.Parallel()
-	m, broken := fsm.New(fsm.Options{}), map[string]bool{}
-	for _, golden := range goldenLogs(t, func(string, []byte, *fsmpb.Result) {}) {
-		data := snapshotOf(t, golden.m)
-		// corrupt breaks the first string of a field that is not tested yet.
-		var field string
-		corrupt := func(record proto.Message) {
-			walkStrings(record.ProtoReflect(), func(name protoreflect.FullName, set func(string)) {
-				if path := fmt.Sprintf("%s of %T", name, record); field == "" && !broken[path] {
-					field, broken[path] = path, true
-					set("a\xffn")
-				}
-			})
-		}
-		for {
-			field = ""
-			forged := forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) { corrupt(u) })
-			forged = forge(t, forged, block.Sessions, func(s *fsmpb.SnapshotSession) { corrupt(s) })
-			if field == "" {
-				break
-			}
-			if m.Restore(bytes.NewReader(forged)) == nil {
-				t.Errorf("restored invalid UTF-8 in %s", field)
-			}
-		}
-	}
-	if len(broken) < 16 {
-		t.Errorf("tested only %v, want at least 16 strings", broken)
-	}
-}
-
-// Not parallel: it measures the allocations of the process.
-func TestRestore_BoundsMemoryOfForgedRecords(t *testing.T) {
-	const fields, maxBytes = 1 << 20, 24 << 20
-	l := newLog(t, fsm.Options{})
-	l.must(create(trustedLogin(1, "bob")))
-	data := snapshotOf(t, l.m)
-	attributes := slices.Repeat([]*fsmpb.Attribute{{}}, fields)
-	for name, forged := range map[string][]byte{
-		"header": forge(t, data, block.Header, func(h *fsmpb.SnapshotHeader) {
-			h.Cluster.SealKeys = slices.Repeat([]*fsmpb.StoredSealKey{{}}, fields)
-		}),
-		"user":    forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) { u.User.Preferences = attributes }),
-		"session": forge(t, data, block.Sessions, func(s *fsmpb.SnapshotSession) { s.Session.Attributes = attributes }),
-	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		wantRestoreRejected(t, l.m, forged)
-		runtime.ReadMemStats(&after)
-		if got := after.TotalAlloc - before.TotalAlloc; got > maxBytes {
-			t.Errorf("%s: allocated %d bytes, want at most %d", name, got, maxBytes)
-		}
-	}
-}
-
 // rawRecord is an encoded record.
 type rawRecord []byte
 
-func (r rawRecord) SizeVT() int                                  { return len(r) }
+func (r rawRecord) SizeVT() int { return len(r) }
+
 func (r rawRecord) MarshalToSizedBufferVT(b []byte) (int, error) { return copy(b, r), nil }
 
 // forge changes each record of one kind in a snapshot, and keeps the checksums valid.
@@ -446,19 +248,4 @@ func forge[M any, P interface {
 
 func withoutIndex(t testing.TB, snapshot []byte) []byte {
 	return forge(t, snapshot, block.Header, func(h *fsmpb.SnapshotHeader) { h.Index = 0 })
-}
-
-func TestRestore_AcceptsGrowthBeyondImportBounds(t *testing.T) {
-	t.Parallel()
-	l := restoringLog(t, fsm.Options{})
-	l.must(importRevisions(&fsmpb.ImportRevisions{Origin: "source", Policies: []*fsmpb.StoredRevisions{
-		{Policy: "default", Lifetimes: []*fsmpb.StoredLifetime{{UntilMs: start + 60_000, LifetimeMs: 1000}}},
-	}}))
-	l.must(
-		importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{{Name: "bob", LastNumber: 1 << 60}}}))
-	l.apply(finishImport("source", 0, 0), create(trustedLogin(1, "bob")))
-	r, _ := restored(t, snapshotOf(t, l.m), fsm.Options{}).SessionByKey(keyOf(1))
-	if r.Number != 1<<60+1 || r.CreatedMS != start+60_001 {
-		t.Errorf("got number %d, created at %d", r.Number, r.CreatedMS)
-	}
 }

@@ -15,10 +15,10 @@ import (
 
 // moment is one step of a timeline: session 1 is presented or inspected, and must be active or not.
 type moment struct {
-	at   time.Duration
-	do   string // "use", "tickle" or "look"; the last extends nothing
-	from byte   // the client's address; 0 = the login's
-	dead bool   // expected state
+	at    time.Duration
+	do    string // "use", "tickle" or "look"; the last extends nothing
+	from  byte   // the client's address; 0 = the login's
+	ended bool   // expected state
 
 	expires time.Duration // expected expiry in the result; 0 = not checked
 }
@@ -66,7 +66,7 @@ func (l *log) at(t *testing.T, now moment) {
 	_, alive := l.m.SessionByKey(keyOf(1))
 	address := goldenAddress(max(now.from, loginAddress))
 	if now.do == "look" {
-		if alive == now.dead {
+		if alive == now.ended {
 			t.Fatalf("at %v: alive %v", now.at, alive)
 		}
 		return
@@ -74,7 +74,7 @@ func (l *log) at(t *testing.T, now moment) {
 	c := touch(1)
 	c.GetTouchSession().Tickle, c.GetTouchSession().Address = now.do == "tickle", address
 	r := l.do(c)
-	if (codeOf(r) == codeUnauthenticated) != now.dead || (!now.dead && codeOf(r) != codeOK) {
+	if (codeOf(r) == codeUnauthenticated) != now.ended || (!now.ended && codeOf(r) != codeOK) {
 		t.Fatalf("%s at %v from %d: %v", now.do, now.at, now.from, r)
 	}
 	if st := r.GetSession(); now.expires != 0 && st.LastUseMs+st.IdleMs != start+now.expires.Milliseconds() {
@@ -117,44 +117,44 @@ func TestPresets_Timelines(t *testing.T) {
 	t.Parallel()
 	for _, l := range []timeline{
 		{"netx: no calls", "netx", nil, nil, []moment{{at: 30 * minute, do: "look"}, {at: 30*minute + second, do: "look",
-			dead: true}, {at: 31 * minute, do: "use", dead: true}}},
+			ended: true}, {at: 31 * minute, do: "use", ended: true}}},
 		{"netx: each call extends", "netx", nil, nil, []moment{
 			{at: 29 * minute, do: "use", expires: 59 * minute}, {at: 58 * minute, do: "use"}, {at: 87 * minute, do: "use",
 				expires: 117 * minute},
-			{at: 117 * minute, do: "look"}, {at: 117*minute + second, do: "look", dead: true}}},
+			{at: 117 * minute, do: "look"}, {at: 117*minute + second, do: "look", ended: true}}},
 		{"netx: only tickles", "netx", nil, nil, allValid(10*minute, 60*minute, "tickle",
-			moment{at: 61 * minute, do: "look"}, moment{at: 61*minute + second, do: "look", dead: true})},
+			moment{at: 61 * minute, do: "look"}, moment{at: 61*minute + second, do: "look", ended: true})},
 		{"netx: a call in the last minute", "netx", nil, nil, allValid(10*minute, 60*minute, "tickle",
 			moment{at: 60*minute + 59*second, do: "use"}, moment{at: 61*minute + second, do: "look"}, moment{at: 90 * minute,
 				do: "tickle"},
 			moment{at: 115 * minute, do: "tickle"}, moment{at: 121*minute + 59*second, do: "look"}, moment{at: 122 * minute,
-				do: "look", dead: true})},
+				do: "look", ended: true})},
 		{"netx: no inactivity timeout", "netx", func(p *session.Policy) { p.InactivityTimeout = 0 }, nil, allValid(10*minute,
 			48*time.Hour, "tickle")},
 		{"netx: no tickle", "netx", func(p *session.Policy) { p.NoTickle = true }, nil,
 			allValid(10*minute, 30*minute, "tickle",
-				moment{at: 30*minute + second, do: "look", dead: true})},
+				moment{at: 30*minute + second, do: "look", ended: true})},
 		{"netx: no tickle, calls", "netx", func(p *session.Policy) { p.NoTickle = true }, nil,
 			allValid(29*minute, 29*20*minute,
 				"use")},
 
 		{"flowtraq: each use resets the timer", "flowtraq", nil, nil, []moment{
-			{at: 119 * second, do: "use"}, {at: 238 * second, do: "use"}, {at: 359 * second, do: "use", dead: true}}},
+			{at: 119 * second, do: "use"}, {at: 238 * second, do: "use"}, {at: 359 * second, do: "use", ended: true}}},
 		{"flowtraq: the second itself is accepted", "flowtraq", nil, nil, []moment{{at: 120 * second, do: "use"},
 			{at: 240 * second, do: "use"}}},
 		{"flowtraq: elsewhere", "flowtraq", nil, nil, []moment{
-			{at: 10 * second, do: "use", from: 2, dead: true}, {at: 119 * second, do: "use"}, {at: 200 * second, do: "use",
-				from: 2, dead: true}, {at: 239 * second, do: "use"}}},
+			{at: 10 * second, do: "use", from: 2, ended: true}, {at: 119 * second, do: "use"}, {at: 200 * second, do: "use",
+				from: 2, ended: true}, {at: 239 * second, do: "use"}}},
 		{"flowtraq: elsewhere extends nothing", "flowtraq", nil, nil, []moment{
-			{at: 10 * second, do: "use", from: 2, dead: true}, {at: 119 * second, do: "use", from: 2, dead: true},
-			{at: 121 * second, do: "use", dead: true}}},
+			{at: 10 * second, do: "use", from: 2, ended: true}, {at: 119 * second, do: "use", from: 2, ended: true},
+			{at: 121 * second, do: "use", ended: true}}},
 
 		{"faircom: an hour", "faircom", nil, nil, []moment{{at: 3599 * second, do: "use"}, {at: 7198 * second, do: "use"},
-			{at: 10798 * second, do: "use", dead: true}}},
+			{at: 10798 * second, do: "use", ended: true}}},
 		{"faircom: two seconds, three waited", "faircom", nil, parseIdleOverride(2000), []moment{{at: 3 * second, do: "use",
-			dead: true}}},
+			ended: true}}},
 		{"faircom: two seconds, pinged", "faircom", nil, parseIdleOverride(2000), allValid(second, 60*second, "tickle",
-			moment{at: 62 * second, do: "look", dead: true})},
+			moment{at: 62 * second, do: "look", ended: true})},
 		{
 			"faircom: zero never ends", "faircom", nil, parseIdleOverride(0), []moment{
 				{at: 10 * 365 * 24 * time.Hour, do: "use"},
@@ -167,14 +167,14 @@ func TestPresets_Timelines(t *testing.T) {
 		{"tokenizer", "tokenizer", nil, nil, []moment{
 			{at: 19 * minute, do: "use", expires: 39 * minute}, {at: 38 * minute, do: "use", expires: 58 * minute},
 			{at: 57 * minute, do: "look"},
-			{at: 58 * minute, do: "look"}, {at: 58*minute + second, do: "use", dead: true}}},
+			{at: 58 * minute, do: "look"}, {at: 58*minute + second, do: "use", ended: true}}},
 		{"tokenizer: the last moment extends", "tokenizer", nil, nil, []moment{
 			{at: 20 * minute, do: "use", expires: 40 * minute}, {at: 40 * minute, do: "use", expires: 60 * minute}}},
 
 		{"livejournal: short", "livejournal-short", nil, nil, []moment{{at: 24 * time.Hour, do: "use"}, {at: 48*time.Hour +
-			second, do: "look", dead: true}}},
+			second, do: "look", ended: true}}},
 		{"livejournal: long", "livejournal-long", nil, nil, []moment{{at: 30 * 24 * time.Hour, do: "use"},
-			{at: 60*24*time.Hour + second, do: "look", dead: true}}},
+			{at: 60*24*time.Hour + second, do: "look", ended: true}}},
 	} {
 		t.Run(l.name, l.run)
 	}

@@ -173,58 +173,6 @@ func TestDelegated_InheritsParentRights(t *testing.T) {
 	}
 }
 
-// A logout revokes a bounded number of sessions per entry, and its token is consumed with the last one.
-func TestIdentityLogout_ManySessions(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	for n := range fsm.MaxIdentityRevocations + 3 {
-		c := trustedLogin(n, "ann")
-		c.SubjectHash = identityOf(1)
-		l.must(create(c))
-	}
-	c := &fsmpb.RevokeIdentity{
-		SubjectHash: identityOf(1), TokenHash: identityOf(2), TokenExpiryMs: l.clock + 1000, Caller: system(),
-	}
-	if r := l.must(endIdentity(c)); r.GetCount() != fsm.MaxIdentityRevocations || !r.More {
-		t.Errorf("got %v", r)
-	}
-	if r := l.must(endIdentity(c)); r.GetCount() != 3 || r.More {
-		t.Errorf("got %v", r)
-	}
-	l.wantCode(endIdentity(c), session.CodeExists)
-	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
-	l.wantCode(endIdentity(c), session.CodeExists)
-	l.clock += 1000
-	l.wantCode(endIdentity(c), session.CodeInvalid) // it has expired and been pruned
-}
-
-// Only a service or an admin may set a session's provider identity.
-func TestLogin_UsersCannotSetIdentity(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	version := l.must(putUser(account("ann", "$hash"))).GetVersion()
-	c := &fsmpb.CreateSession{
-		KeyHash: bytesOf(keyOf(1)), Id: bytesOf(idOf(1)), User: "ann", UserVersion: version, SubjectHash: identityOf(1),
-	}
-	l.wantCode(create(c), session.CodeForbidden)
-	c.Caller = system()
-	l.must(create(c))
-	l.wantCode(endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: callerKey(1)}), session.CodeForbidden)
-}
-
-// A login can replace one session and revoke another that already ends with the first.
-func TestLogin_RevokesDelegatedOfReplaced(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(putPolicy(timers("default", 60_000, 0, 0)))
-	l.apply(create(trustedLogin(1, "ann")), delegate(delegation(1, 2)), create(trustedLogin(4, "bob")))
-	c := trustedLogin(9, "ann")
-	c.Replaces, c.RevokeId = bytesOf(keyOf(1)), bytesOf(idOf(2))
-	l.must(create(c))
-	wantAlive(t, l, "after the login", "49")
-	wantAlive(t, &log{m: restored(t, snapshotOf(t, l.m), fsm.Options{})}, "after a restore", "49")
-}
-
 // No limit counts a delegated session, so revoking one frees no capacity for a login.
 func TestDelegated_RevocationFreesNoCapacity(t *testing.T) {
 	t.Parallel()
@@ -242,55 +190,5 @@ func TestDelegated_RevocationFreesNoCapacity(t *testing.T) {
 		l.wantCode(create(ends), session.CodeSessionLimit)
 		l.wantCode(create(replaces), session.CodeSessionLimit)
 		wantAlive(t, l, "after both", "12")
-	}
-}
-
-// providerLogin is an admin's login through an identity provider. It is due after 5 minutes, and expires after 10.
-func providerLogin(n int, user string) *fsmpb.CreateSession {
-	return &fsmpb.CreateSession{
-		KeyHash: bytesOf(keyOf(n)), Id: bytesOf(idOf(n)), User: user, SubjectHash: identityOf(170),
-		External: &fsmpb.ExternalLogin{
-			Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_ADMIN}}, AuthMs: start - 1000,
-			Claims:   &fsmpb.Claims{Groups: []string{"ops"}, ExpiryMs: start + 600_000},
-			Provider: &fsmpb.ProviderSession{RefreshToken: []byte("first"), DueMs: start + 300_000},
-		},
-	}
-}
-
-func revalidate(c *fsmpb.RevalidateSession) *fsmpb.Command {
-	return &fsmpb.Command{Kind: &fsmpb.Command_RevalidateSession{RevalidateSession: c}}
-}
-
-func TestProviderLogin_NeverNamesAccount(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(putUser(account("ann", "")))
-	for _, name := range []string{"ann", "corp/", "/ann", "shop/anonymous:" + idOf(1).String()} {
-		l.wantCode(create(providerLogin(1, name)), session.CodeInvalid)
-	}
-}
-
-func TestRevalidateSession_SurvivesSnapshotAndFreesMemory(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(create(trustedLogin(2, "bob")))
-	before := l.m.MemoryBytes()
-	l.must(create(providerLogin(1, "corp/ann")))
-	next := &fsmpb.ProviderSession{RefreshToken: []byte("second"), DueMs: start + 400_000}
-	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000, Provider: next}))
-	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000})) // a late revocation
-	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(2))}))                         // not from a provider
-	for _, m := range []*fsm.Machine{l.m, restored(t, snapshotOf(t, l.m), fsm.Options{})} {
-		early, due := m.DueSessions(start+399_999, 9), m.DueSessions(start+400_000, 9)
-		if len(early) != 0 || len(due) != 1 || string(due[0].RefreshToken) != "second" {
-			t.Errorf("got %+v, then %+v", early, due)
-		}
-		if at, _ := m.NextDeadlineMS(); at != start+600_000 || m.MemoryBytes() != l.m.MemoryBytes() {
-			t.Errorf("got the deadline %d and %d bytes", at-start, m.MemoryBytes())
-		}
-	}
-	l.clock = start + 600_000
-	if ended := l.apply().Ended; len(ended) != 1 || ended[0].Cause != fsm.CauseProvider || l.m.MemoryBytes() != before {
-		t.Errorf("got %+v and %d bytes, want one ended session and %d", ended, l.m.MemoryBytes(), before)
 	}
 }

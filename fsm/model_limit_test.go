@@ -91,7 +91,7 @@ type modelLimit struct {
 }
 
 // enforceLimits admits s under the limits, in place of the replaced and the chosen session, or sets the rejection.
-func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) bool {
+func (m *model) enforceLimits(s, old, chosen *modelSession, r *fsmpb.Result) bool {
 	m.pinned = s.user
 	limits, leaves := m.limitsOf(s), func(o *modelSession) bool { return o == old || o == chosen }
 	if slices.Contains(s.roles, fsmpb.Role_ROLE_ADMIN) && !s.permanent {
@@ -112,7 +112,7 @@ func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) boo
 					victim = anonymous[0]
 				}
 				if !m.alive(victim) {
-					cause = m.deathOf(victim)
+					cause = m.endCause(victim)
 				}
 				m.endNow(victim, cause)
 			}
@@ -196,14 +196,14 @@ func (m *model) checkLimits(
 	}
 	for _, l := range limits {
 		for n := 0; countOf(l) >= l.limit; n++ {
-			dead := m.dead(l)
-			if dead == nil {
+			ended := m.firstEnded(l)
+			if ended == nil {
 				break
 			}
 			if !m.spend(n) {
 				return session.CodeOverloaded, l.field
 			}
-			m.endNow(dead, m.deathOf(dead))
+			m.endNow(ended, m.endCause(ended))
 		}
 	}
 	freed, freedAnonymous := 0, 0
@@ -263,11 +263,11 @@ func (m *model) rejects(l modelLimit, leaves func(*modelSession) bool) bool {
 	return l.onLimit == reject || len(permanent) >= l.limit
 }
 
-// dead returns the dead session to remove first. An owner's sessions are examined in order of last use.
-func (m *model) dead(l modelLimit) *modelSession {
+// firstEnded returns the ended session to remove first. An owner's sessions are examined in order of last use.
+func (m *model) firstEnded(l modelLimit) *modelSession {
 	if l.owner {
-		dead := m.of(func(s *modelSession) bool { return l.of(s) && !m.alive(s) })
-		return minSession(dead, func(a, b *modelSession) int {
+		ended := m.of(func(s *modelSession) bool { return l.of(s) && !m.alive(s) })
+		return minSession(ended, func(a, b *modelSession) int {
 			return cmp.Or(
 				cmp.Compare(permanence(a), permanence(b)),
 				cmp.Compare(a.lastUse, b.lastUse),

@@ -3,7 +3,6 @@ package fsm_test
 import (
 	"bytes"
 	"crypto/sha256"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,181 +12,6 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-func idleOf(n int, ms int64) *fsmpb.Command {
-	return alter(&fsmpb.AlterSession{KeyHash: bytesOf(keyOf(n)), IdleMs: &ms})
-}
-
-// A per-session idle timeout counts from the command that sets it, whether it is shorter or longer.
-func TestAlter_IdleTimeout(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(putPolicy(timers("default", 10_000, 0, 0)))
-	alive := func(want bool, at int64) {
-		t.Helper()
-		l.clock = at
-		l.apply()
-		if _, ok := l.m.SessionByKey(keyOf(1)); ok != want {
-			t.Errorf("at %d: alive %v, want %v", at-start, ok, want)
-		}
-	}
-	l.must(create(trustedLogin(1, "ann")))
-	l.clock += 9000
-	l.must(idleOf(1, 2000)) // earlier
-	alive(true, start+10_999)
-	l.must(idleOf(1, 9000)) // later
-	alive(true, start+19_998)
-	alive(false, start+19_999)
-
-	l.must(create(trustedLogin(2, "ann")))
-	l.wantCode(idleOf(2, 10_001), session.CodeForbidden)
-	l.wantCode(idleOf(2, 0), session.CodeForbidden)
-	l.wantCode(idleOf(2, 999), session.CodeInvalid)
-	l.wantCode(idleOf(2, -1), session.CodeInvalid)
-	l.wantCode(idleOf(2, contract.MaxTimeout.Milliseconds()+1), session.CodeInvalid)
-	allow := timers("default", 10_000, 0, 0)
-	allow.LongerIdleAllowed = ptr(true)
-	l.must(putPolicy(allow))
-	r := l.must(idleOf(2, 0)).GetSession()
-	if r.IdleMs != 0 || r.DeadlineMs != 0 {
-		t.Errorf("got idle %d, deadline %d; want a session without end", r.IdleMs, r.DeadlineMs)
-	}
-	l.clock += 365 * 24 * 3600 * 1000
-	l.must(idleOf(2, contract.MaxTimeout.Milliseconds()))
-	l.must(revokeKey(2))
-	l.wantCode(idleOf(2, 5000), session.CodeUnauthenticated)
-}
-
-func TestAlter_RejectsIdleTimeoutOnPermanent(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	allow := timers("default", 10_000, 0, 0)
-	allow.PermanentAllowed = ptr(true)
-	l.must(putPolicy(allow))
-	c := trustedLogin(1, "ann")
-	c.Permanent = true
-	l.must(create(c))
-	l.wantCode(idleOf(1, 5000), session.CodeConflict)
-	l.must(
-		alter(
-			&fsmpb.AlterSession{
-				KeyHash: bytesOf(keyOf(1)),
-				Changes: []*fsmpb.AttributeChange{{Name: "hydrastore.a", Value: []byte("1")}},
-			},
-		),
-	)
-}
-
-// Changing reserved attributes leaves the attribute version and everything else unchanged.
-func TestAlter_ReservedAttributes(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	c := trustedLogin(1, "ann")
-	c.Attributes = []*fsmpb.Attribute{{Name: "cart", Value: []byte("[1]")}}
-	version := l.must(create(c)).GetSession().AttributesVersion
-	set := func(name, value string) *fsmpb.Command {
-		return alter(
-			&fsmpb.AlterSession{
-				KeyHash: bytesOf(keyOf(1)),
-				Changes: []*fsmpb.AttributeChange{{Name: name, Value: []byte(value)}},
-			},
-		)
-	}
-	l.wantCode(set("cart", "2"), session.CodeInvalid)
-	l.wantCode(set("hydrastorecart", "2"), session.CodeInvalid)
-	l.wantCode(set("hydrastore.x", string(sealedValue(1, 'a'))), session.CodeInvalid)
-	r := l.must(set("hydrastore.x", `"y"`)).GetSession()
-	if r.AttributesVersion != version || len(r.Attributes) != 2 || string(r.Attributes[1].Value) != `"y"` {
-		t.Errorf("got %v, want version %d and two attributes", r, version)
-	}
-	l.wantCode(set("hydrastore.x", string(bytes.Repeat([]byte("1"), contract.MaxAttributeBytes+1))), session.CodeTooLarge)
-	big := string(bytes.Repeat([]byte("1"), contract.DefaultAttributeBytes))
-	for i := range 3 {
-		l.must(set(fmt.Sprintf("hydrastore.%d", i), big))
-	}
-	l.wantCode(set("hydrastore.4", big), session.CodeTooLarge) // exceeds the total limit together with the others
-}
-
-// Preferences belong to the user, are shared by all its sessions, and are deleted with it.
-func TestPreferences(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	prefer := func(key int, name, value string) *fsmpb.Command {
-		return patchPreferences(
-			&fsmpb.PatchPreferences{
-				KeyHash: bytesOf(keyOf(key)),
-				Changes: []*fsmpb.AttributeChange{{Name: name, Value: []byte(value)}},
-			},
-		)
-	}
-	want := func(name string, want string) {
-		t.Helper()
-		var got string
-		for _, p := range l.m.Preferences(name) {
-			got += p.Name + "=" + string(p.Value) + " "
-		}
-		if got != want {
-			t.Errorf("preferences of %s: got %q, want %q", name, got, want)
-		}
-	}
-	l.must(putUser(account("ann", "$hash", plain)))
-	l.must(create(trustedLogin(1, "ann")))
-	l.must(create(trustedLogin(2, "ann")))
-	l.must(create(trustedLogin(3, "bob")))
-	l.must(prefer(1, "colour", `"red"`))
-	l.must(prefer(2, "colour", `"green"`))
-	l.must(prefer(2, "size", `"9"`))
-	l.must(prefer(3, "colour", `"blue"`))
-	want("ann", `colour="green" size="9" `)
-	want("bob", `colour="blue" `)
-	want("unknown", "")
-	l.must(revokeKey(1))
-	l.must(revokeKey(2))
-	l.must(revokeKey(3))
-	want("ann", `colour="green" size="9" `) // an account keeps them without a session
-	want("bob", "")                         // bob's record is gone
-	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
-	want("ann", `colour="green" size="9" `)
-
-	l.must(create(trustedLogin(4, "ann")))
-	l.wantCode(prefer(4, "x", string(sealedValue(1, 'a'))), session.CodeInvalid)
-	l.wantCode(prefer(4, "", "1"), session.CodeInvalid)
-	l.wantCode(prefer(1, "x", "1"), session.CodeUnauthenticated)
-	many := &fsmpb.PatchPreferences{KeyHash: bytesOf(keyOf(4))}
-	for i := range session.MaxAttributes - 2 {
-		many.Changes = append(many.Changes, &fsmpb.AttributeChange{Name: fmt.Sprintf("p%d", i), Value: []byte("1")})
-	}
-	l.must(patchPreferences(many))
-	l.wantCode(prefer(4, "one more", "1"), session.CodeTooLarge)
-	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
-	l.must(putUser(account("ann", "$hash", plain)))
-	want("ann", "") // another user of the same name inherits nothing
-}
-
-// Setting a preference is a tickle: it extends the idle timer but not the inactivity timer.
-func TestPreferences_PatchIsTickle(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	p := timers("default", 10_000, 0, 0)
-	p.InactivityMs = ptr(int64(15_000))
-	l.must(putPolicy(p))
-	l.must(create(trustedLogin(1, "ann")))
-	r := &fsmpb.SessionState{}
-	for range 3 {
-		l.clock += 9000
-		r = l.must(patchPreferences(&fsmpb.PatchPreferences{KeyHash: bytesOf(keyOf(1)),
-			Changes: []*fsmpb.AttributeChange{{Name: "a", Value: []byte("1")}}})).
-			GetSession()
-	}
-	if r.LastUseMs != l.clock || r.LastActivityMs != start {
-		t.Errorf(
-			"got last use %d, activity %d after the login; want %d, 0",
-			r.LastUseMs-start,
-			r.LastActivityMs-start,
-			l.clock-start,
-		)
-	}
-}
 
 func touchBatch(touches ...*fsmpb.Touch) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_TouchBatch{TouchBatch: &fsmpb.TouchBatch{Touches: touches}}}
@@ -390,4 +214,74 @@ func TestTouchBatch_SkipsKeyWithAnotherTTL(t *testing.T) {
 	if got := a.dryRun(operation("pttl", sessionKey(1))).Replies[0].Int; got != 1000 {
 		t.Errorf("PTTL = %d, want 1000", got)
 	}
+}
+
+// tickle returns the command that extends a session without counting as activity.
+func tickle(n int) *fsmpb.Command {
+	c := touch(n)
+	c.GetTouchSession().Tickle = true
+	return c
+}
+
+func TestTickle_ExtendsWithoutActivity(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(with(timers("default", 10_000, 0, 200), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(25_000)) }))
+	l.must(create(trustedLogin(1, "ann")))
+	for range 10 {
+		l.clock += 8000
+		if st := l.must(tickle(1)).GetSession(); st.LastUseMs != l.clock || st.LastActivityMs != start {
+			t.Fatalf("after a tickle: %v", st)
+		}
+		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
+	}
+	l.endsAt(1, start+25_000+60_000+200, fsm.CauseInactive)
+}
+
+func TestTickle_DisabledExtendsNothing(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(with(timers("default", 10_000, 0, 0), func(p *fsmpb.PutPolicy) { p.NoTickle = ptr(true) }))
+	l.must(create(trustedLogin(1, "ann")))
+	l.clock += 5000
+	if st := l.must(tickle(1)).GetSession(); st.LastUseMs != start || !st.NoTickle {
+		t.Fatalf("after a tickle: %v", st)
+	}
+	l.endsAt(1, start+10_000, fsm.CauseIdle)
+}
+
+// usedAt sets the time at which a use happened.
+func usedAt(c *fsmpb.Command, at int64) *fsmpb.Command {
+	c.GetTouchSession().UsedMs = at
+	return c
+}
+
+// A use can reach the log seconds later, with the next leader's time.
+func TestTouch_DelayedUseKeepsItsTime(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(with(timers("default", 10_000, 0, 200), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(25_000)) }))
+	l.must(create(trustedLogin(1, "ann")))
+	for _, step := range []struct {
+		name           string
+		passed         int64
+		use            *fsmpb.Command
+		used, activity int64 // expected recorded times, relative to start
+	}{
+		{"a late use", 6000, usedAt(touch(1), start+1000), 1000, 1000},
+		{"a late tickle", 7000, usedAt(tickle(1), start+5000), 5000, 1000},
+		{"an activity before the last tickle", 8000, usedAt(touch(1), start+3000), 5000, 3000},
+		{"an activity before the last one", 8000, usedAt(touch(1), start+2000), 5000, 3000},
+		{"a tickle before the last use", 8000, usedAt(tickle(1), start+4000), 5000, 3000},
+		{"a node whose time is ahead", 9000, usedAt(touch(1), start+99_000), 9000, 9000},
+	} {
+		l.clock = start + step.passed
+		st := l.must(step.use).GetSession()
+		if st.LastUseMs != start+step.used || st.LastActivityMs != start+step.activity {
+			t.Errorf("%s: last use %d, last activity %d, want %d and %d",
+				step.name, st.LastUseMs-start, st.LastActivityMs-start, step.used, step.activity)
+		}
+		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
+	}
+	l.endsAt(1, start+9000+10_000+200, fsm.CauseIdle)
 }

@@ -1,0 +1,34 @@
+package fsm_test
+
+import (
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// A logout revokes a bounded number of sessions per entry, and its token is consumed with the last one.
+func TestIdentityLogout_ManySessions(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	for n := range fsm.MaxIdentityRevocations + 3 {
+		c := trustedLogin(n, "ann")
+		c.SubjectHash = identityOf(1)
+		l.must(create(c))
+	}
+	c := &fsmpb.RevokeIdentity{
+		SubjectHash: identityOf(1), TokenHash: identityOf(2), TokenExpiryMs: l.clock + 1000, Caller: system(),
+	}
+	if r := l.must(endIdentity(c)); r.GetCount() != fsm.MaxIdentityRevocations || !r.More {
+		t.Errorf("got %v", r)
+	}
+	if r := l.must(endIdentity(c)); r.GetCount() != 3 || r.More {
+		t.Errorf("got %v", r)
+	}
+	l.wantCode(endIdentity(c), session.CodeExists)
+	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
+	l.wantCode(endIdentity(c), session.CodeExists)
+	l.clock += 1000
+	l.wantCode(endIdentity(c), session.CodeInvalid) // it has expired and been pruned
+}

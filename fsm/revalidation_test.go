@@ -1,0 +1,37 @@
+package fsm_test
+
+import (
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+)
+
+func revalidate(c *fsmpb.RevalidateSession) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_RevalidateSession{RevalidateSession: c}}
+}
+
+func TestRevalidateSession_SurvivesSnapshotAndFreesMemory(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(create(trustedLogin(2, "bob")))
+	before := l.m.MemoryBytes()
+	l.must(create(providerLogin(1, "corp/ann")))
+	next := &fsmpb.ProviderSession{RefreshToken: []byte("second"), DueMs: start + 400_000}
+	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000, Provider: next}))
+	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000})) // a late revocation
+	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(2))}))                         // not from a provider
+	for _, m := range []*fsm.Machine{l.m, restored(t, snapshotOf(t, l.m), fsm.Options{})} {
+		early, due := m.DueSessions(start+399_999, 9), m.DueSessions(start+400_000, 9)
+		if len(early) != 0 || len(due) != 1 || string(due[0].RefreshToken) != "second" {
+			t.Errorf("got %+v, then %+v", early, due)
+		}
+		if at, _ := m.NextDeadlineMS(); at != start+600_000 || m.MemoryBytes() != l.m.MemoryBytes() {
+			t.Errorf("got the deadline %d and %d bytes", at-start, m.MemoryBytes())
+		}
+	}
+	l.clock = start + 600_000
+	if ended := l.apply().Ended; len(ended) != 1 || ended[0].Cause != fsm.CauseProvider || l.m.MemoryBytes() != before {
+		t.Errorf("got %+v and %d bytes, want one ended session and %d", ended, l.m.MemoryBytes(), before)
+	}
+}

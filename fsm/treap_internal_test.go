@@ -1,0 +1,172 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// treapFixture is a sessionTreap and a reference slice with the same sessions.
+type treapFixture struct {
+	t      *testing.T
+	random *rand.Rand
+	treap  sessionTreap
+	root   sessionSlot
+	in     []sessionSlot
+	out    []sessionSlot
+	seq    uint64
+}
+
+// newTreapFixture creates sessions under three policies with few distinct last uses. Few priorities give unbalanced
+// treaps.
+func newTreapFixture(t *testing.T, seed uint64, priorities uint32) *treapFixture {
+	g := &treapFixture{
+		t:      t,
+		random: rand.New(rand.NewPCG(seed, 77)),
+		treap:  sessionTreap{sessions: &sessionTable{}, kind: ownerKind(seed) % ownerKinds},
+	}
+	for range 60 {
+		slot := g.treap.sessions.recs.Grow(0)
+		g.treap.sessions.links.Grow(0)
+		r := g.rec(slot)
+		r.policy = uint8(g.random.IntN(3))
+		if g.random.IntN(4) == 0 {
+			r.flags = sessionPermanent
+		}
+		binary.LittleEndian.PutUint32(r.id[8:], g.random.Uint32N(priorities))
+		g.out = append(g.out, slot)
+	}
+	return g
+}
+
+func (g *treapFixture) rec(slot sessionSlot) *sessionRec { return g.treap.sessions.recs.At(slot) }
+
+// take moves a random session between the two lists.
+func (g *treapFixture) take(from, to *[]sessionSlot) sessionSlot {
+	i := g.random.IntN(len(*from))
+	slot := (*from)[i]
+	*from = slices.Delete(*from, i, i+1)
+	*to = append(*to, slot)
+	return slot
+}
+
+// step adds a session, takes one out, or uses one.
+func (g *treapFixture) step() {
+	switch n := g.random.IntN(3); {
+	case n == 0 && len(g.out) > 0:
+		slot := g.take(&g.out, &g.in)
+		g.seq++
+		g.rec(slot).seq, g.rec(slot).lastUseMS = g.seq, g.random.Int64N(20)
+		if g.random.IntN(2) == 0 {
+			g.root = g.treap.append(g.root, slot)
+		} else {
+			g.root = g.treap.insert(g.root, slot)
+		}
+	case n == 1 && len(g.in) > 0:
+		g.root = g.treap.remove(g.root, g.take(&g.in, &g.out))
+	case n == 2 && len(g.in) > 0:
+		slot := g.in[g.random.IntN(len(g.in))]
+		g.root = g.treap.remove(g.root, slot)
+		g.rec(slot).lastUseMS += g.random.Int64N(5)
+		g.root = g.treap.insert(g.root, slot)
+	}
+}
+
+// under returns the expected range and order of a policy's permanent or other sessions.
+func (g *treapFixture) under(of policyRangeKey) (want sessionRangeSummary, order []sessionSlot) {
+	for _, slot := range g.in {
+		if g.treap.rangeKey(slot) == of {
+			order = append(order, slot)
+		}
+	}
+	slices.SortFunc(order, func(a, b sessionSlot) int {
+		x, y := g.rec(a), g.rec(b)
+		return cmp.Or(cmp.Compare(x.lastUseMS, y.lastUseMS), cmp.Compare(x.seq, y.seq))
+	})
+	if len(order) > 0 {
+		want = sessionRangeSummary{count: uint32(len(order)), idle: order[0], first: g.oldest(order)}
+	}
+	return want, order
+}
+
+func (g *treapFixture) oldest(of []sessionSlot) sessionSlot {
+	if len(of) == 0 {
+		return 0
+	}
+	return slices.MinFunc(of, func(a, b sessionSlot) int { return cmp.Compare(g.rec(a).seq, g.rec(b).seq) })
+}
+
+// walk returns the sessions of a subtree in order, and checks each node's aggregates and position.
+func (g *treapFixture) walk(root sessionSlot) []sessionSlot {
+	if root == 0 {
+		return nil
+	}
+	k := *g.treap.mutableNode(root)
+	for _, child := range []sessionSlot{k.left, k.right} {
+		if child != 0 && g.treap.hasHigherPriority(child, root) {
+			g.t.Fatalf("session %d stands below %d", child, root)
+		}
+	}
+	all := append(append(g.walk(k.left), root), g.walk(k.right)...)
+	if int(k.size) != len(all) || k.oldest != g.oldest(all) {
+		g.t.Fatalf("the node of session %d records %d sessions, the oldest %d; it has %v", root, k.size, k.oldest, all)
+	}
+	return all
+}
+
+// check compares all query results of the treap with the slice.
+func (g *treapFixture) check(step string) {
+	g.t.Helper()
+	all := g.walk(g.root)
+	compare := func(a, b sessionSlot) int {
+		if g.treap.less(a, b) {
+			return -1
+		}
+		return 1
+	}
+	if !slices.IsSortedFunc(all, compare) {
+		g.t.Fatalf("%s: %v is out of order", step, all)
+	}
+	if int(g.treap.size(g.root)) != len(g.in) || g.treap.oldest(g.root) != g.oldest(g.in) {
+		g.t.Fatalf(
+			"%s: %d sessions, the oldest %d; want %d and %d",
+			step,
+			g.treap.size(g.root),
+			g.treap.oldest(g.root),
+			len(g.in),
+			g.oldest(g.in),
+		)
+	}
+	for of := range newPolicyRangeKey(4, false) {
+		want, order := g.under(of)
+		if got := g.treap.rangeSummary(g.root, of); got != want {
+			g.t.Fatalf("%s: of indexKey %d got %+v, want %+v", step, of, got, want)
+		}
+		var seen []sessionSlot
+		limit := g.random.IntN(len(order) + 1)
+		whole := g.treap.walkRange(g.root, of, func(slot sessionSlot) bool {
+			seen = append(seen, slot)
+			return len(seen) <= limit
+		})
+		if whole != (limit >= len(order)) || !slices.Equal(seen, order[:min(limit+1, len(order))]) {
+			g.t.Fatalf("%s: of indexKey %d visited %v of %v, returned %v", step, of, seen, order, whole)
+		}
+	}
+}
+
+// Checks aggregates, order and shape, for balanced and unbalanced treaps.
+func TestTreap_MatchesSlice(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		for _, priorities := range []uint32{1, 4, 1 << 31} {
+			g := newTreapFixture(t, seed, priorities)
+			for n := range 400 {
+				g.step()
+				g.check(fmt.Sprintf("seed %d, %d priorities, step %d", seed, priorities, n))
+			}
+		}
+	}
+}
