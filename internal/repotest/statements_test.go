@@ -7,13 +7,9 @@ import (
 	"go/types"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
-
-// uncheckedStatementDirs are being restructured. The check skips them and their subdirectories.
-var uncheckedStatementDirs = []string{"fsm"}
 
 // TestStatements_AreNotPacked checks every hand-written Go file of the repository, whatever its module or build tags.
 func TestStatements_AreNotPacked(t *testing.T) {
@@ -27,9 +23,6 @@ func TestStatements_AreNotPacked(t *testing.T) {
 		}
 		if entry.IsDir() {
 			if strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules" {
-				return filepath.SkipDir
-			}
-			if slices.Contains(uncheckedStatementDirs, strings.TrimPrefix(filepath.ToSlash(path), "../../")) {
 				return filepath.SkipDir
 			}
 			return nil
