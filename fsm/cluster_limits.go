@@ -28,7 +28,7 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 	setIntIfPresent(&next.MaxSessions, c.MaxSessions)
 	onLimits.decodeInto(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
 	if err := contract.ValidateClusterLimits(next); err != nil {
-		return invalidField("policy", err)
+		return invalidField("limits", err)
 	}
 	next.Version = s.nextVersion()
 	if s.events != nil {

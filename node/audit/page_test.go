@@ -64,7 +64,7 @@ func TestDocs_CoverAllEventsAndFields(t *testing.T) {
 			t.Errorf("session.AuditEventKinds lacks %q", name)
 		}
 	}
-	causes := constants(t, "../../fsm/event.go", "Cause")
+	causes := constants(t, "../../fsm/end_cause.go", "Cause")
 	names := map[string]bool{}
 	for c := range fsm.SessionEndCause(len(causes)) {
 		name := (c + 1).String()
@@ -74,7 +74,7 @@ func TestDocs_CoverAllEventsAndFields(t *testing.T) {
 		names[name] = true
 		want("cause", name)
 	}
-	events, err := os.ReadFile("../../fsm/event.go")
+	events, err := os.ReadFile("../../fsm/login_event.go")
 	if err != nil {
 		t.Fatal(err)
 	}
