@@ -1,11 +1,6 @@
 package fsm
 
-import (
-	"bytes"
-	"cmp"
-
-	"github.com/hydrastore/hydrastore/session"
-)
+import "github.com/hydrastore/hydrastore/session"
 
 // ownerScope is the set of sessions of one user or one address under one policy.
 type ownerScope struct {
@@ -150,30 +145,4 @@ func (s *state) findEndedSession(candidates []*policy, o session.OnLimit) sessio
 		}
 	}
 	return 0
-}
-
-// evictionCandidate returns the oldest or least recently used session of the given policies, or 0. Ties go to the
-// lowest id.
-func (ss *sessionTable) evictionCandidate(candidates []*policy, o session.OnLimit) (head sessionSlot) {
-	var first int64
-	consider := func(heap *deadlineHeap) {
-		slot, key, ok := heap.min()
-		if !ok {
-			return
-		}
-		if head == 0 || cmp.Or(cmp.Compare(key, first), bytes.Compare(ss.idAt(slot), ss.idAt(head))) < 0 {
-			head, first = slot, key
-		}
-	}
-	for _, p := range candidates {
-		switch {
-		case p == nil:
-		case o == session.OnLimitIdle:
-			consider(&p.idle)
-			consider(&p.recent)
-		default:
-			consider(&p.absolute)
-		}
-	}
-	return head
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/keyformat"
@@ -13,7 +14,9 @@ import (
 )
 
 // DefaultPolicy returns the initial values of the policy "default".
-func DefaultPolicy() session.Policy {
+func DefaultPolicy() session.Policy { return defaultPolicy() }
+
+var defaultPolicy = sync.OnceValue(func() session.Policy {
 	p := session.Policy{Name: session.DefaultPolicyName}
 	for _, f := range policyfield.All() {
 		if f.Default != nil {
@@ -21,7 +24,7 @@ func DefaultPolicy() session.Policy {
 		}
 	}
 	return p
-}
+})
 
 // ValidateSessionIdleTimeout validates a per-session idle timeout; 0 = none.
 func ValidateSessionIdleTimeout(idle time.Duration) error {

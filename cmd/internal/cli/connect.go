@@ -107,7 +107,7 @@ func (f *connectionFlags) register(c *cobra.Command) {
 	flags.StringVar(&f.user, "user", "", "log in with this user `name` for this command")
 	flags.StringVar(&f.passwordFile, "password-file", "", "read the password from this `file`, - for standard input")
 	flags.StringVar(&f.password, "password", "", "the password; other users can see it in the process list")
-	flags.Var(&f.issueKey, "issue-key", "with --user: keep the session and print its key; =POLICY selects its policy")
+	flags.Var(&f.issueKey, "issue-key", "keep the login's session and print its key; =POLICY selects its policy")
 	flags.Lookup("issue-key").NoOptDefVal = "true"
 	flags.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "request timeout")
 	f.set = flags

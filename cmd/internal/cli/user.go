@@ -67,7 +67,8 @@ func (p *Program) userAddCommand() *cobra.Command {
 	password.register(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: "+contract.RoleNames)
 	c.Flags().StringSliceVar(&policies, "policy", nil,
-		"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
+		"policies that the user may log in under; the first is the default. Without any: the policy default and, "+
+			"except for a service, those of compatibility protocols such as netx")
 	c.Flags().StringSliceVar(&sites, "site", nil, siteHelp)
 	registerUserInfoFlags(c, &info)
 	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")

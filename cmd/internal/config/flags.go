@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/spf13/pflag"
 )
@@ -16,23 +17,41 @@ type Flags struct {
 func AddFlags(set *pflag.FlagSet) *Flags {
 	f := &Flags{byName: map[string]*pflag.Flag{}}
 	AddFileFlag(set, &f.file, "YAML file with settings (also HYDRASTORE_CONFIG)")
+	for _, spec := range flagSpecs() {
+		set.String(spec.name, "", spec.help)
+		flag := set.Lookup(spec.name)
+		flag.Hidden = spec.isAlias
+		if spec.isBoolean {
+			flag.NoOptDefVal = "true"
+		}
+		flag.Annotations = map[string][]string{ChoicesAnnotation: spec.choices}
+		f.byName[spec.key] = flag
+	}
+	return f
+}
+
+// flagSpec describes the flag for the key or the alias of a setting.
+type flagSpec struct {
+	key, name, help    string
+	isAlias, isBoolean bool
+	choices            []string
+}
+
+// flagSpecs are computed once, because every start of the CLI adds these flags to three commands.
+var flagSpecs = sync.OnceValue(func() (specs []flagSpec) {
 	for _, s := range Settings() {
 		if s.Secret {
 			continue
 		}
-		for _, name := range s.keyAndAlias() {
-			set.String(flagName(name), "", plainHelp(s))
-			flag := set.Lookup(flagName(name))
-			flag.Hidden = name == s.Alias
-			if s.value.kind == kindBoolean {
-				flag.NoOptDefVal = "true"
-			}
-			flag.Annotations = map[string][]string{ChoicesAnnotation: s.value.choices()}
-			f.byName[name] = flag
+		for _, key := range s.keyAndAlias() {
+			specs = append(specs, flagSpec{
+				key: key, name: flagName(key), help: plainHelp(s),
+				isAlias: key == s.Alias, isBoolean: s.value.kind == kindBoolean, choices: s.value.choices(),
+			})
 		}
 	}
-	return f
-}
+	return specs
+})
 
 // ChoicesAnnotation is the annotation of a setting's flag that lists its values. It is empty unless they are fixed.
 const ChoicesAnnotation = "choices"
