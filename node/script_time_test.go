@@ -83,3 +83,18 @@ func TestScript_TimeIncreasesInCommitOrder(t *testing.T) {
 		}
 	}
 }
+
+// Source: Redis 8.8.0, whose clock stands still from the start of EXEC to its end.
+func TestScript_TimeIsConstantInTransaction(t *testing.T) {
+	t.Parallel()
+	conn := startCluster(t, 1, nil).application(t)(0)
+	eval := contract.Command{Name: "eval", Args: []string{appendTimeScript, "1", "times"}}
+	read := contract.Command{Name: "lrange", Args: []string{"times", "0", "-1"}}
+	r := conn.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{eval, eval, read}}})[0]
+	if r.Err != nil || len(r.Replies[2].Elems) != 2 {
+		t.Fatalf("got %+v, want two times", r)
+	}
+	if times := r.Replies[2].Elems; times[0].Str != times[1].Str {
+		t.Errorf("the scripts saw %s and %s, want the same time", times[0].Str, times[1].Str)
+	}
+}
