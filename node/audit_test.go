@@ -250,9 +250,10 @@ func TestAudit_LeaderOnlyWritesEachLineOnce(t *testing.T) {
 func TestAudit_SnapshotLeavesOneGap(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
+	trailingBytes := uint64(1)
 	c := startCluster(t, 3, func(i int, config *node.Config) {
 		withAuditLog(dir, audit.AllNodes)(i, config)
-		config.Cluster.SnapshotCommands, config.Cluster.TrailingBytes = 20, 1
+		config.Cluster.SnapshotCommands, config.Cluster.TrailingBytes = 20, trailingBytes
 	})
 	service := c.service(0)
 	away := (c.leader() + 1) % 3
@@ -282,6 +283,16 @@ func TestAudit_SnapshotLeavesOneGap(t *testing.T) {
 		}
 	}
 	makeSome()
+	// From here on the log is retained. Otherwise a node that is slow for a moment needs another snapshot, and rightly
+	// reports another gap.
+	trailingBytes = node.DefaultConfig().Cluster.TrailingBytes
+	for i := range c.nodes {
+		if i != away {
+			c.stop(i)
+			c.start(i)
+			c.awaitReady(i)
+		}
+	}
 	c.start(away)
 	c.awaitReady(away)
 	makeSome()
