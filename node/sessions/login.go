@@ -106,7 +106,7 @@ func (s *LoginService) createCommand(c contract.Call, l session.Login) *fsmpb.Cr
 	return create
 }
 
-// suppliesData reports whether a login has attributes, or an identity that no provider has vouched for.
+// suppliesData reports whether a login has attributes, or an identity that no identity provider has asserted.
 func suppliesData(l session.Login) bool {
 	claimsIdentity := l.Identity != nil && l.Provider == nil
 	return len(l.Attributes) > 0 || len(l.Sealed) > 0 || claimsIdentity
