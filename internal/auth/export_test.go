@@ -2,8 +2,8 @@ package auth
 
 import "time"
 
-// NewFairQueueWith is NewPasswordCheckQueue with a custom source of random numbers from 0 to n-1.
-func NewFairQueueWith(concurrent, waiting int, random func(n int) int) *PasswordCheckQueue {
+// NewCheckQueueWith is NewPasswordCheckQueue with a custom source of random numbers from 0 to n-1.
+func NewCheckQueueWith(concurrent, waiting int, random func(n int) int) *PasswordCheckQueue {
 	q := NewPasswordCheckQueue(concurrent, waiting)
 	q.random = random
 	return q

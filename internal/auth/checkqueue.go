@@ -8,12 +8,16 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/clientnet"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // reservedShare is the divisor for reserving slots: 1/4 for callers from networks with an earlier successful login, and
 // 1/4 for all other callers even while the former are waiting.
 const reservedShare = 4
+
+// checkCost is the cost of a check in the queue. All checks count alike, so the value is arbitrary.
+const checkCost = time.Millisecond
 
 // PasswordCheckQueue limits concurrent and waiting password checks. It schedules callers by origin, so that a flood of
 // wrong passwords delays only itself:
@@ -23,8 +27,9 @@ const reservedShare = 4
 //  2. Among the others, subnets without a recent check alternate with all remaining subnets. A flood from many subnets
 //     therefore cannot lock out a user from a new one.
 //  3. Within each class, subnets (IPv4 /24, IPv6 /48) take turns, as do the networks within a subnet (IPv4 address,
-//     IPv6 /64).
-//  4. When the queue is full, a new caller evicts a random waiter of the largest group.
+//     IPv6 /64), and the users within a network.
+//  4. A caller that cannot expect its turn in time is rejected at once. When the queue is full, a new caller evicts a
+//     random waiter of the largest group.
 //
 // Only one check per user and subnet runs at a time: a pending attempt is not known to be wrong, so it must not use up
 // the login throttle's allowance. PasswordCheckQueue is safe for concurrent use.
@@ -37,7 +42,7 @@ type PasswordCheckQueue struct {
 	free       int // unused slots
 	unknown    int // running checks from unknown networks
 	maxWaiting int
-	waiting    hierarchicalWaitQueue
+	waiting    fairqueue.Queue[any, *waiter]
 	busy       map[userAndSubnet]struct{} // with a running check
 	recent     recentLoginSubnets         // subnets of recently served unknown callers
 }
@@ -66,8 +71,8 @@ type waiter struct {
 	userAndSubnet
 	known    bool
 	network  netip.Addr
-	path     []any     // keys of its nested queues, outermost first
-	admitted chan bool // capacity 1: true = run, false = evicted
+	item     *fairqueue.Item[any, *waiter] // nil unless it was queued
+	admitted chan bool                     // capacity 1: true = run, false = rejected
 }
 
 func newWaiter(c Caller) *waiter {
@@ -91,10 +96,10 @@ func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 }
 
 // Acquire blocks until c's password may be checked. The caller must call done afterward. Errors: session.CodeOverloaded
-// if the queue is full, or ctx's error.
+// if the queue is full or too slow, or ctx's error.
 func (q *PasswordCheckQueue) Acquire(ctx context.Context, c Caller) (done func(), err error) {
 	w := newWaiter(c)
-	q.enqueue(w)
+	q.enqueue(ctx, w)
 	select {
 	case admitted := <-w.admitted:
 		if !admitted {
@@ -121,7 +126,7 @@ func (q *PasswordCheckQueue) HasRunningCheck(address netip.Addr, user string) bo
 func (q *PasswordCheckQueue) WaiterCount() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.waiting.n
+	return q.waiting.Len()
 }
 
 func errQueueFull() error {
@@ -132,21 +137,25 @@ func errQueueFull() error {
 	}
 }
 
-// enqueue admits or queues w. If the queue is full, it evicts another waiter.
-func (q *PasswordCheckQueue) enqueue(w *waiter) {
+// enqueue admits, queues or rejects w. If the queue is full, it evicts another waiter.
+func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.canRunLocked(w) {
 		q.admitLocked(w)
 		return
 	}
-	w.path = []any{w.known, !w.known && q.recent.has(w.subnet), w.subnet, w.network}
-	if q.waiting.n >= q.maxWaiting {
-		evicted := q.waiting.pickWaiterToEvict(w.path, q.random)
-		q.waiting.remove(evicted, evicted.path)
-		evicted.admitted <- false
+	path := []any{w.known, !w.known && q.recent.has(w.subnet), w.subnet, w.network, w.user}
+	if !q.waiting.Admits(ctx, path, checkCost) {
+		w.admitted <- false
+		return
 	}
-	q.waiting.add(w, w.path)
+	if q.waiting.Len() >= q.maxWaiting {
+		evicted := q.waiting.Victim(path, checkCost, q.random)
+		q.waiting.Remove(evicted)
+		evicted.Value.admitted <- false
+	}
+	w.item = q.waiting.Push(path, checkCost, w)
 }
 
 func (q *PasswordCheckQueue) canRunLocked(w *waiter) bool {
@@ -168,7 +177,7 @@ func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 func (q *PasswordCheckQueue) dequeue(w *waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.waiting.remove(w, w.path)
+	return w.item != nil && q.waiting.Remove(w.item)
 }
 
 // release frees w's slot and admits the next waiters.
@@ -180,21 +189,22 @@ func (q *PasswordCheckQueue) release(w *waiter) {
 		q.unknown--
 	}
 	delete(q.busy, w.userAndSubnet)
-	for next := q.popRunnableLocked(); next != nil; next = q.popRunnableLocked() {
-		q.admitLocked(next)
+	for next := q.nextRunnableLocked(); next != nil; next = q.nextRunnableLocked() {
+		q.waiting.Serve(next)
+		q.admitLocked(next.Value)
 	}
 }
 
-// popRunnableLocked removes and returns the next waiter that can run, or nil.
-func (q *PasswordCheckQueue) popRunnableLocked() *waiter {
+// nextRunnableLocked returns the next waiter that can run, or nil.
+func (q *PasswordCheckQueue) nextRunnableLocked() *fairqueue.Item[any, *waiter] {
 	if q.free == 0 {
 		return nil
 	}
-	first := q.waiting.popEligible(func(w *waiter) bool {
+	first := q.waiting.NextFunc(func(w *waiter) bool {
 		return (w.known || q.unknown < q.reservedUnknown) && q.canRunLocked(w)
 	})
 	if first != nil {
 		return first
 	}
-	return q.waiting.popEligible(q.canRunLocked)
+	return q.waiting.NextFunc(q.canRunLocked)
 }

@@ -23,7 +23,7 @@ func at(address string) netip.Addr { return netip.MustParseAddr(address) }
 func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		queue := auth.NewFairQueueWith(1, waiting, func(int) int { return 0 })
+		queue := auth.NewCheckQueueWith(1, waiting, func(int) int { return 0 })
 		first, err := queue.Acquire(t.Context(), auth.Caller{Address: at("198.18.0.1"), User: "first"})
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +56,7 @@ func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 	return served
 }
 
-func TestFairQueue_RoundRobin(t *testing.T) {
+func TestCheckQueue_RoundRobin(t *testing.T) {
 	t.Parallel()
 	const flood, good, near = "192.0.2.1", "203.0.113.2", "192.0.2.9"
 	for name, c := range map[string]struct {
@@ -92,7 +92,7 @@ func TestFairQueue_RoundRobin(t *testing.T) {
 }
 
 // A caller from a known network starts immediately, however many slow checks from unknown networks there are.
-func TestFairQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
+func TestCheckQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewPasswordCheckQueue(8, 100)
@@ -129,7 +129,7 @@ func TestFairQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
 
 // Hundreds of subnets flood the queue and retry as soon as they are rejected. A caller from a new subnet waits for only
 // a few checks.
-func TestFairQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
+func TestCheckQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const checkTime, subnets = 100 * time.Millisecond, 200
@@ -170,7 +170,7 @@ func TestFairQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
 }
 
 // Known networks go first, but cannot starve the others.
-func TestFairQueue_ReservesSlotsForUnknownNetworks(t *testing.T) {
+func TestCheckQueue_ReservesSlotsForUnknownNetworks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const checkTime, checks = time.Second, 80
@@ -208,10 +208,10 @@ func TestFairQueue_ReservesSlotsForUnknownNetworks(t *testing.T) {
 }
 
 // A caller that arrives at a full queue has the same chance as those already waiting.
-func TestFairQueue_EvictsRandomWaiter(t *testing.T) {
+func TestCheckQueue_EvictsRandomWaiter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		queue := auth.NewFairQueueWith(1, 8, rand.New(rand.NewPCG(1, 2)).IntN)
+		queue := auth.NewCheckQueueWith(1, 8, rand.New(rand.NewPCG(1, 2)).IntN)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		if _, err := queue.Acquire(ctx, auth.Caller{User: "first"}); err != nil {
@@ -245,7 +245,7 @@ func TestFairQueue_EvictsRandomWaiter(t *testing.T) {
 	})
 }
 
-func TestFairQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
+func TestCheckQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewPasswordCheckQueue(1, 10)
@@ -272,7 +272,7 @@ func TestFairQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
 }
 
 // Under any arrivals and cancellations, the slot limit holds and no slot is lost.
-func TestFairQueue_ConservesSlots(t *testing.T) {
+func TestCheckQueue_ConservesSlots(t *testing.T) {
 	t.Parallel()
 	const places = 3
 	queue := auth.NewPasswordCheckQueue(places, 20)
@@ -311,7 +311,7 @@ func TestFairQueue_ConservesSlots(t *testing.T) {
 }
 
 // Many concurrent correct logins of one user run in sequence, so that they do not use up the throttle's allowance.
-func TestFairQueue_SerializesUserPerSubnet(t *testing.T) {
+func TestCheckQueue_SerializesUserPerSubnet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewPasswordCheckQueue(4, 10)
@@ -342,7 +342,7 @@ func TestFairQueue_SerializesUserPerSubnet(t *testing.T) {
 }
 
 // A user is busy for the duration of a check, and only in its subnet.
-func TestFairQueue_Busy(t *testing.T) {
+func TestCheckQueue_Busy(t *testing.T) {
 	t.Parallel()
 	queue := auth.NewPasswordCheckQueue(2, 2)
 	here, near, away := at("2001:db8::1"), at("2001:db8:0:1::1"), at("2001:db8:1::1")

@@ -1,0 +1,117 @@
+package fairqueue
+
+import (
+	"context"
+	"time"
+)
+
+// Queue holds waiting requests by flow. All paths in one Queue must have the same length, at least 1. A cost is the
+// estimated time for which a request occupies the resource; only the ratios between costs matter. The zero value is
+// empty. A Queue must not be copied, and is not safe for concurrent use.
+type Queue[K comparable, T any] struct {
+	root  flow[K, T]
+	count int
+	rate  serviceRate
+}
+
+// Item is a request in a Queue.
+type Item[K comparable, T any] struct {
+	Value T
+
+	cost time.Duration
+	flow *flow[K, T] // nil once the item has left the queue
+}
+
+// Len returns the number of items.
+func (q *Queue[K, T]) Len() int { return q.count }
+
+// Push appends a request to the flow at path. A cost below 1 counts as 1.
+func (q *Queue[K, T]) Push(path []K, cost time.Duration, value T) *Item[K, T] {
+	if q.count == 0 {
+		q.ResetRate()
+	}
+	item := &Item[K, T]{Value: value, cost: max(1, cost)}
+	q.root.add(path, item)
+	q.count++
+	return item
+}
+
+// Next returns the item to serve next, or nil if the queue is empty. The item stays in the queue.
+func (q *Queue[K, T]) Next() *Item[K, T] {
+	if q.count == 0 {
+		return nil
+	}
+	return q.root.head()
+}
+
+// NextInGroup is Next among the groups that are eligible. A group is named by the first element of a path.
+func (q *Queue[K, T]) NextInGroup(eligible func(group K) bool) *Item[K, T] {
+	for _, group := range q.root.members {
+		if eligible(group.key) {
+			return group.head()
+		}
+	}
+	return nil
+}
+
+// NextFunc is Next among the flows whose oldest request is eligible. It may visit every flow.
+func (q *Queue[K, T]) NextFunc(eligible func(T) bool) *Item[K, T] {
+	return q.root.firstEligibleHead(eligible)
+}
+
+// Serve removes a waiting item that now gets the resource, and ends the turn of its flow.
+func (q *Queue[K, T]) Serve(item *Item[K, T]) {
+	served := item.flow
+	q.Remove(item)
+	served.endTurn()
+	q.rate.add(item.cost)
+}
+
+// Remove removes an item without serving it. It returns false if the item has already left the queue.
+func (q *Queue[K, T]) Remove(item *Item[K, T]) bool {
+	if item.flow == nil {
+		return false
+	}
+	item.flow.remove(item)
+	q.count--
+	return true
+}
+
+// maxWaitDivisor limits the expected wait to a quarter of a request's remaining time. The rest covers the work itself,
+// and a share that shrinks because other flows arrive.
+const maxWaitDivisor = 4
+
+// Admits reports whether a new request at path can expect its turn within a quarter of the time until ctx's deadline.
+// The estimate rests on the rate at which the queue was served since it was last empty. Without a deadline or a
+// measured rate, the request is admitted.
+func (q *Queue[K, T]) Admits(ctx context.Context, path []K, cost time.Duration) bool {
+	deadline, limited := ctx.Deadline()
+	if !limited || q.count == 0 {
+		return true
+	}
+	return q.rate.timeFor(q.root.costAhead(path, cost)-cost) <= time.Until(deadline)/maxWaitDivisor
+}
+
+// ResetRate discards the measured rate. The owner calls it after a pause that says nothing about its capacity, such as
+// a leader election.
+func (q *Queue[K, T]) ResetRate() { q.rate = serviceRate{last: time.Now()} }
+
+// Victim returns the item to evict so that a new request at path finds room: a random item of the flow with the highest
+// cost, within the group with the highest cost. The new request counts towards its own flow. random(n) returns a number
+// from 0 to n-1. The queue must not be empty.
+func (q *Queue[K, T]) Victim(path []K, cost time.Duration, random func(n int) int) *Item[K, T] {
+	f, arrival := &q.root, &q.root
+	for _, key := range path {
+		if arrival != nil {
+			arrival = arrival.byKey[key]
+		}
+		largest := f.largestMembers(arrival, cost)
+		f = largest[random(len(largest))]
+	}
+	return f.items[random(len(f.items))]
+}
+
+// MayTakeSlot reports whether a group that holds some slots of a pool may take one of the free ones. One group gets
+// half of the pool, two get a third each, and so on, so that slots stay free for a group that arrives later. This is
+// the dynamic threshold of Choudhury and Hahne (IEEE/ACM Transactions on Networking 6(2), 1998).
+func MayTakeSlot(held, free int) bool { return held < free }

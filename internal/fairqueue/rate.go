@@ -1,0 +1,38 @@
+package fairqueue
+
+import "time"
+
+const (
+	// minObservation is how long a queue must be backlogged before its rate counts. A shorter backlog is a burst. The
+	// value is the default interval of CoDel (RFC 8289).
+	minObservation = 100 * time.Millisecond
+	// maxObservation is the time after which earlier observations lose half of their weight.
+	maxObservation = time.Second
+)
+
+// serviceRate measures the cost that a backlogged queue serves per time.
+type serviceRate struct {
+	last    time.Time // of the latest service, or the start of the measurement
+	elapsed time.Duration
+	served  time.Duration
+}
+
+// add records that an item was served now.
+func (r *serviceRate) add(cost time.Duration) {
+	if r.elapsed > maxObservation {
+		r.elapsed /= 2
+		r.served /= 2
+	}
+	now := time.Now()
+	r.elapsed += now.Sub(r.last)
+	r.served += cost
+	r.last = now
+}
+
+// timeFor returns the expected time to serve cost, or 0 if the rate is not known yet.
+func (r *serviceRate) timeFor(cost time.Duration) time.Duration {
+	if r.elapsed < minObservation {
+		return 0
+	}
+	return time.Duration(float64(cost) * float64(r.elapsed) / float64(r.served))
+}

@@ -1,0 +1,114 @@
+package fairqueue
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// slotCost is the cost of every request for a slot. It is large enough for serviceRate to halve it without rounding.
+const slotCost = time.Millisecond
+
+// Semaphore limits concurrent work, and shares its slots between flows. Its methods are safe for concurrent use.
+type Semaphore struct {
+	work string
+
+	mu      sync.Mutex
+	free    int
+	held    map[string]int // by flow
+	waiting Queue[string, slotRequest]
+}
+
+// slotRequest is a caller that waits for a slot.
+type slotRequest struct {
+	flow    string
+	granted chan struct{} // closed when the caller has a slot
+}
+
+// NewSemaphore returns a Semaphore with the given number of slots, at least 1. One flow gets at most half of them,
+// rounded up. work is a plural noun for error messages, such as "scripts".
+func NewSemaphore(slots int, work string) *Semaphore {
+	return &Semaphore{work: work, free: max(1, slots), held: map[string]int{}}
+}
+
+// Acquire waits for a slot for a request of flow, such as an application's name. The caller must call release; further
+// calls have no effect.
+//
+// Acquire returns session.CodeOverloaded at once if the wait is expected to be too long (Queue.Admits). It also does so
+// when ctx is done, or half of the time until its deadline has passed, so that the work has the other half.
+func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), err error) {
+	request, admitted := s.takeSlotOrEnqueue(ctx, flow)
+	if !admitted {
+		return nil, ErrOverloaded(s.work)
+	}
+	if request != nil && !s.await(ctx, request) {
+		return nil, ErrOverloaded(s.work)
+	}
+	return sync.OnceFunc(func() { s.release(flow) }), nil
+}
+
+// takeSlotOrEnqueue returns a nil request if the caller has a slot or is not admitted.
+func (s *Semaphore) takeSlotOrEnqueue(ctx context.Context, flow string) (_ *Item[string, slotRequest], admitted bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mayRunLocked(flow) { // then none of its requests is waiting
+		s.takeSlotLocked(flow)
+		return nil, true
+	}
+	path := []string{flow}
+	if !s.waiting.Admits(ctx, path, slotCost) {
+		return nil, false
+	}
+	return s.waiting.Push(path, slotCost, slotRequest{flow: flow, granted: make(chan struct{})}), true
+}
+
+// await reports whether the request got a slot in time.
+func (s *Semaphore) await(ctx context.Context, request *Item[string, slotRequest]) bool {
+	if deadline, limited := ctx.Deadline(); limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	select {
+	case <-request.Value.granted:
+		return true
+	case <-ctx.Done():
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	grantedMeanwhile := !s.waiting.Remove(request)
+	return grantedMeanwhile
+}
+
+func (s *Semaphore) mayRunLocked(flow string) bool { return MayTakeSlot(s.held[flow], s.free) }
+
+func (s *Semaphore) takeSlotLocked(flow string) {
+	s.free--
+	s.held[flow]++
+}
+
+// release frees a slot of flow and grants the free slots to waiting requests.
+func (s *Semaphore) release(flow string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.free++
+	s.held[flow]--
+	if s.held[flow] == 0 {
+		delete(s.held, flow)
+	}
+	for next := s.waiting.NextInGroup(s.mayRunLocked); next != nil; next = s.waiting.NextInGroup(s.mayRunLocked) {
+		s.waiting.Serve(next)
+		s.takeSlotLocked(next.Value.flow)
+		close(next.Value.granted)
+	}
+}
+
+// ErrOverloaded returns the error for a request that a queue rejected. work is a plural noun for what is waiting.
+func ErrOverloaded(work string) error {
+	return &session.Error{
+		Code: session.CodeOverloaded, RetryAfter: time.Second,
+		Message: "too many " + work + " are waiting; the request was not executed",
+	}
+}
