@@ -372,6 +372,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Throttled"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
@@ -463,8 +464,8 @@ paths:
         Creates a session for an agent or command-line tool that acts for the user. It has its own key and appears in
         lists under its `label`. It is revoked atomically with the current session, its `parent_id`. It has no role that
         the parent lacks and starts without attributes. It inherits the parent's `audience` and current `auth_time`, but
-        no later reauthentication. Delegated and device-bound sessions cannot delegate. Session limits do not count
-        delegated sessions; a parent has at most 64.
+        no later reauthentication. Delegated and device-bound sessions cannot delegate. Only the user's memory quota
+        counts delegated sessions; a parent has at most 64.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
@@ -492,6 +493,7 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "415": {$ref: "#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "#/components/responses/Throttled"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
         "507": {$ref: "#/components/responses/OutOfMemory"}
@@ -1166,6 +1168,7 @@ paths:
         "415": {$ref: "#/components/responses/UnsupportedMediaType"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /v1/applications/{name}:
@@ -1208,6 +1211,7 @@ paths:
         "415": {$ref: "#/components/responses/UnsupportedMediaType"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
     delete:
       operationId: deleteApplication
@@ -1973,7 +1977,7 @@ components:
       description: |
         `throttled`: too many failed logins for this user from this address (`field` is `user`), or for all users from
         this address. The address's subnet (IPv4 /24, IPv6 /48) has separate limits. The password was not verified. All
-        nodes return the same result.
+        nodes return the same result. For a rotation or delegation: the user has requested too many keys at this node.
       headers:
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content:
@@ -2785,12 +2789,21 @@ components:
           minimum: 0
           maximum: 33554432
           description: Maximum active sessions in the cluster. 0 = unlimited.
+        max_user_bytes:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 1099511627776
+          description: |
+            The memory quota of one user's sessions, at least 262144. At the quota, the user's oldest sessions are
+            evicted, regardless of `on_limit`. 0 (default) = 1/256 of the cluster's memory budget.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
     Limits:
       type: object
-      required: [max_sessions, on_limit, version]
+      required: [max_sessions, max_user_bytes, on_limit, version]
       properties:
         max_sessions: {type: integer}
+        max_user_bytes: {type: integer, format: int64}
         on_limit: {$ref: "#/components/schemas/OnLimit"}
         version: {type: integer, format: uint64, description: 0 = never changed.}
     Policy:

@@ -37,9 +37,14 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	if err != nil {
 		return withField("attributes", err)
 	}
+	victims, err := s.planQuotaEviction(s.attributeGrowth(presented.slot, blob))
+	if err != nil {
+		return err
+	}
 	if string(blob) != string(old) {
 		s.storeAttributes(presented.slot, blob)
 	}
+	s.evictAtUserQuota(victims)
 	s.recordTouch(presented.slot, false)
 	if c.IdleMs != nil {
 		s.timers.setIdleTimeout(presented.slot, idle)

@@ -97,6 +97,8 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return reject.ConcurrentChange("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
 		return reject.ClusterLimit("sessions")
+	case s.takesMemoryOfUsers(&settings.Application):
+		return errQuotaTakesMemoryOfUsers()
 	case c.Create:
 		slot = s.createApplication(settings, r)
 	default:

@@ -111,9 +111,14 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 	if err != nil {
 		return withField("attributes", err)
 	}
+	victims, err := s.planQuotaEviction(s.attributeGrowth(slot, blob))
+	if err != nil {
+		return err
+	}
 	if string(blob) != string(old) {
 		s.storeAttributesWithNewVersion(slot, blob)
 	}
+	s.evictAtUserQuota(victims)
 	s.recordTouch(slot, false)
 	s.setResultFromPresentedKey(presented, r)
 	return nil
@@ -132,7 +137,9 @@ func (s *state) storeAttributes(slot sessionSlot, blob []byte) {
 	rec := s.sessions.mutable(slot)
 	s.releaseSealKeys(s.arena.Get(rec.attributes))
 	s.retainSealKeys(blob)
+	s.adjustUserCharge(rec, -1)
 	s.arena.Replace(&rec.attributes, blob)
+	s.adjustUserCharge(rec, 1)
 }
 
 // checkUnsealedAttributeChanges is checkAttributeChanges that also rejects sealed (encrypted) values.

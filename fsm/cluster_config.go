@@ -15,6 +15,7 @@ func (s *state) encodeClusterConfig() *fsmpb.BeginImport {
 		Floor: s.users.floor, Version: s.version,
 		Limits: &fsmpb.StoredLimits{
 			MaxSessions: uint32(s.limits.MaxSessions), OnLimit: onLimits.encode(&s.limits.OnLimit), Version: s.limits.Version,
+			MaxUserBytes: s.limits.MaxUserBytes,
 		},
 	}
 	s.seals.Export(c)
@@ -47,7 +48,7 @@ func (s *state) decodeClusterConfig(
 	}
 	in.limits = session.ClusterLimits{
 		MaxSessions: int(c.Limits.GetMaxSessions()), OnLimit: onLimits.decode(c.Limits.GetOnLimit()),
-		Version: c.Limits.GetVersion(),
+		MaxUserBytes: c.Limits.GetMaxUserBytes(), Version: c.Limits.GetVersion(),
 	}
 	if err := contract.ValidateClusterLimits(in.limits); err != nil {
 		return in, invalidValue("limits", err)

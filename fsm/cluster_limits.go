@@ -12,9 +12,12 @@ func (m *Machine) Limits() session.ClusterLimits {
 	return withReadLock(m, func(s *state) session.ClusterLimits { return s.limits })
 }
 
-// PatchLimitsCommand returns the command that changes the cluster's limits. nil leaves a field unchanged.
-func PatchLimitsCommand(maxSessions *int, onLimit *session.OnLimit) *fsmpb.PutLimits {
-	return &fsmpb.PutLimits{MaxSessions: optionalIntToProto(maxSessions), OnLimit: onLimits.encode(onLimit)}
+// PatchLimitsCommand returns the command that changes the cluster's limits, without its caller.
+func PatchLimitsCommand(ch session.ClusterLimitsChange) *fsmpb.PutLimits {
+	return &fsmpb.PutLimits{
+		MaxSessions: optionalIntToProto(ch.MaxSessions), OnLimit: onLimits.encode(ch.OnLimit),
+		MaxUserBytes: ch.MaxUserBytes, ExpectedVersion: ch.IfMatch,
+	}
 }
 
 func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
@@ -26,6 +29,9 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 	}
 	next := s.limits
 	setIntIfPresent(&next.MaxSessions, c.MaxSessions)
+	if c.MaxUserBytes != nil {
+		next.MaxUserBytes = *c.MaxUserBytes
+	}
 	onLimits.decodeInto(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
 	if err := contract.ValidateClusterLimits(next); err != nil {
 		return invalidField("limits", err)

@@ -41,6 +41,13 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if s.sessions.isKeyTaken(key) || s.sessions.findByID(id) != 0 {
 		return reject.ConcurrentChange("key_hash")
 	}
+	parent := s.sessions.at(presented.slot)
+	victims, err := s.planQuotaEviction(userGrowth{
+		user: parent.user, permanent: parent.isPermanent(), kib: sessionChargeKiB(len(c.UserAgent)), keep: presented.slot,
+	})
+	if err != nil {
+		return err
+	}
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
 	}
@@ -48,6 +55,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 		s.removeSession(s.sessions.siteSessionToEvict(presented.slot), CauseReplaced)
 	}
 	slot := s.createDelegatedSession(c, presented.slot, key, id)
+	s.evictAtUserQuota(victims)
 	s.recordTouch(presented.slot, false)
 	s.setSessionResult(slot, "", r)
 	return nil

@@ -19,6 +19,7 @@ const (
 	CauseParent   // the parent of a delegated session ended
 	CauseProvider // an identity provider logged the user out, or no longer confirms the session
 	CauseUnbound  // its policy has device_bound: require, and no device was bound to it in time
+	CauseQuota    // evicted at its user's memory quota
 )
 
 var causeNames = [...]string{
@@ -26,7 +27,7 @@ var causeNames = [...]string{
 	CauseInactive: "inactive",
 	CauseReused:   "reused_key", CauseReplaced: "replaced", CauseEvicted: "evicted",
 	CauseParent: "parent", CauseProvider: "identity_provider",
-	CauseUnbound: "unbound",
+	CauseUnbound: "unbound", CauseQuota: "quota",
 }
 
 // SessionEndCauses returns all causes.

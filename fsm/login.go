@@ -111,12 +111,22 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	if err := s.checkMemoryGrowth(bytes); err != nil && !l.isByAdmin() {
 		return err
 	}
+	victims, err := s.planQuotaEviction(userGrowth{
+		user: l.user, permanent: l.flags&sessionPermanent != 0, kib: sessionChargeKiB(len(l.attributes) + len(c.UserAgent)),
+	})
+	if err != nil && !l.isByAdmin() {
+		return err
+	}
 	s.findSessionToRevoke(c, &l)
 	if err := s.enforceLimits(c, &l); err != nil {
 		return err
 	}
 	s.recordPasswordSuccess(c)
 	slot := s.createLoginSession(c, &l)
+	if len(victims) > 0 {
+		s.events.setLoginActor(c, l.id)
+		s.evictAtUserQuota(victims)
+	}
 	s.setSessionResult(slot, c.User, r)
 	return nil
 }

@@ -33,24 +33,55 @@ func (s *state) sessionAndUserBytes() int64 {
 	return s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes
 }
 
-// checkMemoryGrowth returns an error if adding bytes of non-application data would exceed the cluster's memory budget.
-// The part of the budget that is not set aside for applications is always available, even while applications exceed
-// quotas that have shrunk.
+// UserMemoryUsage returns the fraction of their part of the budget that users and native sessions hold, or 0 if there
+// is no budget yet. At 1, logins are rejected.
+func (m *Machine) UserMemoryUsage() float64 {
+	return withReadLock(m, func(s *state) float64 {
+		used, available := s.userMemory(nil)
+		if available == 0 {
+			return 0
+		}
+		return float64(used) / float64(available)
+	})
+}
+
+// userMemory returns the bytes of all data outside applications, and the part of the budget that the applications'
+// quotas leave for it. That is at least a quarter, even while applications exceed quotas that have shrunk. changed is
+// as for appdb.Table.ReservedBytes.
+func (s *state) userMemory(changed *session.Application) (used, available int64) {
+	total, ofApplications := s.applications.MemoryBytes()
+	reserved := max(ofApplications, s.applications.ReservedBytes(changed))
+	return total - ofApplications, s.budget.Bytes() - min(reserved, s.budget.ApplicationBytes())
+}
+
+// checkMemoryGrowth returns an error if adding bytes of non-application data would exceed its part of the budget.
 func (s *state) checkMemoryGrowth(bytes int) *session.Error {
 	if bytes <= 0 || s.budget.Bytes() == 0 {
 		return nil
 	}
-	total, ofApplications := s.applications.MemoryBytes()
-	available := s.budget.Bytes() - min(ofApplications, s.budget.ApplicationBytes())
-	if total-ofApplications+int64(bytes) > available {
+	if used, available := s.userMemory(nil); used+int64(bytes) > available {
 		return errOutOfMemory()
 	}
 	return nil
 }
 
+// takesMemoryOfUsers reports whether the new or changed quota of an application needs memory that users hold. Granting
+// it would stop all logins.
+func (s *state) takesMemoryOfUsers(a *session.Application) bool {
+	used, before := s.userMemory(nil)
+	_, after := s.userMemory(a)
+	return after < before && used > after
+}
+
+func errQuotaTakesMemoryOfUsers() *session.Error {
+	return &session.Error{Code: session.CodeOutOfMemory, Field: "max_memory_bytes",
+		Message: "users and their sessions hold the memory that this quota needs; set a lower quota (--max-memory), " +
+			"or give the smallest node more memory (limits.memory)"}
+}
+
 // errOutOfMemory rejects a write beyond the cluster's memory budget.
 func errOutOfMemory() *session.Error {
 	return session.Errorf(session.CodeOutOfMemory,
-		"the cluster's memory budget is exhausted; an admin can revoke sessions, "+
+		"the cluster's memory budget is exhausted; an admin can revoke sessions, lower the quotas of applications, "+
 			"or give the smallest node more memory (limits.memory)")
 }

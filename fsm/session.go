@@ -200,6 +200,7 @@ func (s *state) storeSession(rec sessionRec) sessionSlot {
 	ss.lastSeq = rec.seq
 	ss.n++
 	s.adjustSessionCounts(&rec, 1)
+	s.adjustUserCharge(&rec, 1)
 	return slot
 }
 
@@ -219,6 +220,7 @@ func (s *state) removeSession(slot sessionSlot, cause SessionEndCause) {
 	s.unindexRelations(slot)
 	s.sessions.freeDeviceBinding(slot)
 	s.adjustSessionCounts(&rec, -1)
+	s.adjustUserCharge(&rec, -1)
 	s.timers.unschedule(slot)
 	s.sessions.removeFromAddressIndex(slot, rec.address)
 	s.removeFromUserIndex(slot, &rec)

@@ -158,9 +158,10 @@ func (ss *sessionTable) findOldestByAddress(address [16]byte) sessionSlot {
 // snapshot.
 type userLinks struct {
 	// heads are the oldest sessions in the user's two rings (non-permanent and permanent), indexed by permanenceIndex.
-	heads     [2]sessionSlot
-	roots     [2]sessionSlot // roots of the user's treaps of unrevoked sessions, indexed by permanenceIndex
-	nextPurge userSlot
+	heads      [2]sessionSlot
+	roots      [2]sessionSlot // roots of the user's treaps of unrevoked sessions, indexed by permanenceIndex
+	nextPurge  userSlot
+	chargedKiB [2]uint32 // against the user's quotas, indexed by permanenceIndex
 }
 
 func (l *userLinks) ringHead(permanent bool) *sessionSlot {

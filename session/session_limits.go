@@ -36,15 +36,19 @@ type LimitsChange struct {
 // ClusterLimits apply to the whole cluster, regardless of policy.
 type ClusterLimits struct {
 	MaxSessions int // 0 = the highest value, 33,554,432
-	OnLimit     OnLimit
-	Version     uint64 // log index of the last change; 0 = never changed
+	// MaxUserBytes is the memory quota of one user's sessions, from 256 KiB to 1 TiB. At the quota, the user's oldest
+	// sessions are evicted. 0 = 1/256 of the cluster's memory budget.
+	MaxUserBytes int64
+	OnLimit      OnLimit // of MaxSessions
+	Version      uint64  // log index of the last change; 0 = never changed
 }
 
 // ClusterLimitsChange is a merge patch of the cluster's limits; nil fields are unchanged.
 type ClusterLimitsChange struct {
-	MaxSessions *int
-	OnLimit     *OnLimit
-	IfMatch     *uint64
+	MaxSessions  *int
+	MaxUserBytes *int64
+	OnLimit      *OnLimit
+	IfMatch      *uint64
 }
 
 // ClusterLimitsResult is the response that carries the cluster's limits.

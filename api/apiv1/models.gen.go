@@ -608,7 +608,8 @@ type LeaderTransfer struct {
 
 // Limits defines model for Limits.
 type Limits struct {
-	MaxSessions int `json:"max_sessions"`
+	MaxSessions  int   `json:"max_sessions"`
+	MaxUserBytes int64 `json:"max_user_bytes"`
 
 	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
 	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
@@ -623,6 +624,10 @@ type Limits struct {
 type LimitsChange struct {
 	// MaxSessions Maximum active sessions in the cluster. 0 = unlimited.
 	MaxSessions *int `json:"max_sessions,omitempty"`
+
+	// MaxUserBytes The memory quota of one user's sessions, at least 262144. At the quota, the user's oldest sessions are
+	// evicted, regardless of `on_limit`. 0 (default) = 1/256 of the cluster's memory budget.
+	MaxUserBytes *int64 `json:"max_user_bytes,omitempty"`
 
 	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
 	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the

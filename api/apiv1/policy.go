@@ -116,10 +116,10 @@ func (m Limits) ToDomain(meta session.ResponseMeta) session.ClusterLimitsResult 
 
 // FromLimitsChange returns the merge patch of the cluster-wide limits. IfMatch travels in a header.
 func FromLimitsChange(c session.ClusterLimitsChange) LimitsChange {
-	return LimitsChange{MaxSessions: c.MaxSessions, OnLimit: c.OnLimit}
+	return LimitsChange{MaxSessions: c.MaxSessions, MaxUserBytes: c.MaxUserBytes, OnLimit: c.OnLimit}
 }
 
 // ToDomain is the inverse of FromLimitsChange.
 func (m LimitsChange) ToDomain() session.ClusterLimitsChange {
-	return session.ClusterLimitsChange{MaxSessions: m.MaxSessions, OnLimit: m.OnLimit}
+	return session.ClusterLimitsChange{MaxSessions: m.MaxSessions, MaxUserBytes: m.MaxUserBytes, OnLimit: m.OnLimit}
 }

@@ -47,6 +47,7 @@ func sessionEndReasonLabels() []struct {
 		{"user", kindRevoked, "account disabled, deleted or changed"},
 		{"replaced", kindRevoked, "replaced by a new login"},
 		{"evicted", kindRevoked, "evicted by a new login"},
+		{"quota", kindRevoked, "evicted at their user's memory quota"},
 		{"reused_key", kindAlarm, "a superseded key was used: it may be stolen"},
 	}
 }

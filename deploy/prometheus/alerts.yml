@@ -74,12 +74,12 @@ groups:
           description: Raise the limit of the policy or the cluster, or revoke unneeded sessions.
 
       - alert: HydrastoreMemoryBudget
-        expr: max by (job) (hydrastore_memory_used_bytes / (hydrastore_memory_budget_bytes > 0)) > 0.9
+        expr: max by (job) (hydrastore_user_memory_used) > 0.9
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the memory budget is used. At 100% logins are rejected."
-          description: Give the smallest node more memory, or revoke sessions.
+          summary: "{{ $value | humanizePercentage }} of the memory for users is used. At 100% logins are rejected."
+          description: Give the smallest node more memory, lower the quotas of applications, or revoke sessions.
 
       - alert: HydrastoreApplicationMemory
         expr: |

@@ -5141,6 +5141,7 @@ type PutLimits struct {
 	OnLimit         OnLimit                `protobuf:"varint,2,opt,name=on_limit,json=onLimit,proto3,enum=hydrastore.fsm.v1.OnLimit" json:"on_limit,omitempty"` // unspecified = absent
 	ExpectedVersion *uint64                `protobuf:"varint,3,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
 	Caller          *Caller                `protobuf:"bytes,4,opt,name=caller,proto3" json:"caller,omitempty"`
+	MaxUserBytes    *int64                 `protobuf:"varint,5,opt,name=max_user_bytes,json=maxUserBytes,proto3,oneof" json:"max_user_bytes,omitempty"` // 0 = derived from the memory budget
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5201,6 +5202,13 @@ func (x *PutLimits) GetCaller() *Caller {
 		return x.Caller
 	}
 	return nil
+}
+
+func (x *PutLimits) GetMaxUserBytes() int64 {
+	if x != nil && x.MaxUserBytes != nil {
+		return *x.MaxUserBytes
+	}
+	return 0
 }
 
 // DeletePolicy deletes a policy. conflict while a session, user or application refers to it.
@@ -6972,6 +6980,7 @@ type StoredLimits struct {
 	MaxSessions   uint32                 `protobuf:"varint,1,opt,name=max_sessions,json=maxSessions,proto3" json:"max_sessions,omitempty"`                    // 0 = no limit
 	OnLimit       OnLimit                `protobuf:"varint,2,opt,name=on_limit,json=onLimit,proto3,enum=hydrastore.fsm.v1.OnLimit" json:"on_limit,omitempty"` // unspecified = ON_LIMIT_REJECT
 	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	MaxUserBytes  int64                  `protobuf:"varint,4,opt,name=max_user_bytes,json=maxUserBytes,proto3" json:"max_user_bytes,omitempty"` // 0 = derived from the memory budget
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7023,6 +7032,13 @@ func (x *StoredLimits) GetOnLimit() OnLimit {
 func (x *StoredLimits) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *StoredLimits) GetMaxUserBytes() int64 {
+	if x != nil {
+		return x.MaxUserBytes
 	}
 	return 0
 }
@@ -10466,14 +10482,16 @@ const file_fsm_proto_rawDesc = "" +
 	"\x0f_single_sessionB\x14\n" +
 	"\x12_permanent_countedB\x19\n" +
 	"\x17_second_factor_requiredB\x18\n" +
-	"\x16_trusted_logins_exempt\"\xf3\x01\n" +
+	"\x16_trusted_logins_exempt\"\xb1\x02\n" +
 	"\tPutLimits\x12&\n" +
 	"\fmax_sessions\x18\x01 \x01(\rH\x00R\vmaxSessions\x88\x01\x01\x125\n" +
 	"\bon_limit\x18\x02 \x01(\x0e2\x1a.hydrastore.fsm.v1.OnLimitR\aonLimit\x12.\n" +
 	"\x10expected_version\x18\x03 \x01(\x04H\x01R\x0fexpectedVersion\x88\x01\x01\x121\n" +
-	"\x06caller\x18\x04 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06callerB\x0f\n" +
+	"\x06caller\x18\x04 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\x12)\n" +
+	"\x0emax_user_bytes\x18\x05 \x01(\x03H\x02R\fmaxUserBytes\x88\x01\x01B\x0f\n" +
 	"\r_max_sessionsB\x13\n" +
-	"\x11_expected_version\"\x9a\x01\n" +
+	"\x11_expected_versionB\x11\n" +
+	"\x0f_max_user_bytes\"\x9a\x01\n" +
 	"\fDeletePolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x10expected_version\x18\x02 \x01(\x04H\x00R\x0fexpectedVersion\x88\x01\x01\x121\n" +
@@ -10609,11 +10627,12 @@ const file_fsm_proto_rawDesc = "" +
 	"iterations\x18\x04 \x01(\rR\n" +
 	"iterations\x12 \n" +
 	"\vparallelism\x18\x05 \x01(\rR\vparallelism\x12\x14\n" +
-	"\x05check\x18\x06 \x01(\fR\x05check\"\x82\x01\n" +
+	"\x05check\x18\x06 \x01(\fR\x05check\"\xa8\x01\n" +
 	"\fStoredLimits\x12!\n" +
 	"\fmax_sessions\x18\x01 \x01(\rR\vmaxSessions\x125\n" +
 	"\bon_limit\x18\x02 \x01(\x0e2\x1a.hydrastore.fsm.v1.OnLimitR\aonLimit\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\x86\x02\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12$\n" +
+	"\x0emax_user_bytes\x18\x04 \x01(\x03R\fmaxUserBytes\"\x86\x02\n" +
 	"\n" +
 	"StoredUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +

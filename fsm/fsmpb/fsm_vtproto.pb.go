@@ -4568,6 +4568,11 @@ func (m *PutLimits) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MaxUserBytes != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.MaxUserBytes))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.Caller != nil {
 		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -6158,6 +6163,11 @@ func (m *StoredLimits) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.MaxUserBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxUserBytes))
+		i--
+		dAtA[i] = 0x20
 	}
 	if m.Version != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Version))
@@ -11088,6 +11098,9 @@ func (m *PutLimits) SizeVT() (n int) {
 		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.MaxUserBytes != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.MaxUserBytes))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -11712,6 +11725,9 @@ func (m *StoredLimits) SizeVT() (n int) {
 	}
 	if m.Version != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Version))
+	}
+	if m.MaxUserBytes != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxUserBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -24316,6 +24332,26 @@ func (m *PutLimits) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxUserBytes", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MaxUserBytes = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -28221,6 +28257,25 @@ func (m *StoredLimits) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Version |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxUserBytes", wireType)
+			}
+			m.MaxUserBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MaxUserBytes |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -44,5 +44,11 @@ const (
 	LoginFailuresBurst     = 50
 )
 
+// The range of a user's memory quota. The minimum holds a session with MaxAttributesBytes and its site sessions.
+const (
+	MinUserBytes int64 = 256 << 10
+	MaxUserBytes int64 = 1 << 40
+)
+
 // MaxCookieLifetime is the longest time for which browsers keep a cookie (RFC 6265bis, section 5.5).
 const MaxCookieLifetime = 400 * 24 * time.Hour

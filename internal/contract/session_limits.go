@@ -28,12 +28,16 @@ func validatePolicyLimits(l session.PolicyLimits) error {
 
 // ValidateClusterLimits returns the first rule that l violates.
 func ValidateClusterLimits(l session.ClusterLimits) error {
+	if l.MaxUserBytes != 0 && (l.MaxUserBytes < MinUserBytes || l.MaxUserBytes > MaxUserBytes) {
+		return session.Invalid("max_user_bytes", "must be 0 (the default), or between %d and %d", MinUserBytes, MaxUserBytes)
+	}
 	return validatePolicyLimits(session.PolicyLimits{MaxSessions: l.MaxSessions, OnLimit: l.OnLimit})
 }
 
 // ApplyClusterLimitsChange returns l with the change applied.
 func ApplyClusterLimitsChange(ch session.ClusterLimitsChange, l session.ClusterLimits) session.ClusterLimits {
 	setIfPresent(&l.MaxSessions, ch.MaxSessions)
+	setIfPresent(&l.MaxUserBytes, ch.MaxUserBytes)
 	setIfPresent(&l.OnLimit, ch.OnLimit)
 	return l
 }

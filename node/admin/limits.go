@@ -36,8 +36,8 @@ func (s *PolicyService) PatchLimits(
 	if err := contract.ValidateClusterLimits(contract.ApplyClusterLimitsChange(ch, s.fsm.Limits())); err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	put := fsm.PatchLimitsCommand(ch.MaxSessions, ch.OnLimit)
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.Caller(contract.ScopeAdmin)
+	put := fsm.PatchLimitsCommand(ch)
+	put.Caller = p.Caller(contract.ScopeAdmin)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err

@@ -38,6 +38,9 @@ func (sm *stateMetrics) collectMemory(out metric.SampleWriter) {
 		float64(sm.fsm.MinMemoryNode().BudgetBytes()))
 	out.Gauge("memory_used_bytes", "Accounted bytes of the replicated data, which count against the budget.",
 		float64(sm.fsm.MemoryBytes()))
+	out.Gauge("user_memory_used",
+		"The fraction of the memory outside the applications' quotas that users and their sessions hold.",
+		sm.fsm.UserMemoryUsage())
 	for _, a := range sm.fsm.Applications() {
 		u := a.Usage
 		out.Gauge("application_memory_bytes", "Accounted bytes of an application.", float64(u.MemoryBytes),

@@ -111,6 +111,8 @@ func describeSessionEnd(l MatchedLine) string {
 		return "logged out, because a new login replaced the session"
 	case fsm.CauseEvicted.String():
 		return "logged out, because a session limit evicted the session for a new login"
+	case fsm.CauseQuota.String():
+		return "logged out, because the user's sessions exceeded their memory quota"
 	case fsm.CauseParent.String():
 		if l.Label == "" {
 			return "logged out at a site, because the session at the login host ended"

@@ -101,6 +101,7 @@ func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 	ada := with(e.trustedLogin(login))
 	fill := func(l session.Login) (n int) {
 		for ; n < 1000; n++ {
+			l.User = fmt.Sprint("user", n)
 			if _, err = e.s.Login(t.Context(), byOperator, l); err != nil {
 				break
 			}
@@ -108,18 +109,21 @@ func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 		e.wantCode("log in beyond the budget", err, session.CodeOutOfMemory)
 		return n
 	}
-	free := int(1<<20 - e.getApplication("shop").Usage.MemoryBytes)
-	if n := fill(login); n < free/4600 || n > free/4000 {
+	const free = 1 << 20 / 4 // the rest is the application's quota
+	if n := fill(login); n < free/4800 || n > free/4000 {
 		t.Errorf("%d sessions with 4,000 bytes of attributes fit into %d bytes", n, free)
 	}
-	fill(session.Login{User: "ada", Trusted: true})
+	fill(session.Login{Trusted: true})
 
 	_, err = e.s.PatchAttributes(t.Context(), ada, patchOf("b", large), nil)
 	e.wantCode("add an attribute", err, session.CodeOutOfMemory)
 	_, err = e.s.Delegate(t.Context(), ada, session.DelegationRequest{Label: "script"})
 	e.wantCode("delegate", err, session.CodeOutOfMemory)
-	if _, err = nodetest.Exec(e.s, shop, "set", "more", large); !errors.Is(err, fsm.ErrOutOfMemory) {
-		t.Errorf("a write of the application: got %v, want OOM", err)
+	_, err = nodetest.Exec(e.s, shop, "set", "more", strings.Repeat("x", 100<<10))
+	e.ok("write within the application's quota", err)
+	_, err = nodetest.Exec(e.s, shop, "set", "most", strings.Repeat("x", 100<<10))
+	if !errors.Is(err, fsm.ErrOutOfMemory) {
+		t.Errorf("a write beyond the application's quota: got %v, want OOM", err)
 	}
 
 	_, err = e.s.Login(t.Context(), contract.Call{Address: clientAddr},
@@ -129,7 +133,7 @@ func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 	e.ok("shrink an attribute", err)
 	_, err = nodetest.Exec(e.s, shop, "del", "cache")
 	e.ok("delete a key", err)
-	e.trustedLogin(login)
+	e.trustedLogin(session.Login{User: "ada", Trusted: true})
 }
 
 func limitsIsolateApplications(e *env) {

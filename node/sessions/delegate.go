@@ -18,13 +18,14 @@ type DelegationService struct {
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
 	responses  *responder
+	keyRate    *keyRateLimiter
 	random     io.Reader
 }
 
 // Delegate creates a delegated session, with which a program acts for the target session's user. It ends with its
-// parent, has no role that the parent lacks and cannot delegate further. It has its own attributes and does not count
-// toward session limits. Errors: CodeForbidden, CodeSessionLimit (the parent has the maximum number of delegated
-// sessions).
+// parent, has no role that the parent lacks and cannot delegate further. It has its own attributes and counts only
+// toward its user's quota. Errors: CodeForbidden, CodeSessionLimit (the parent has the maximum number of delegated
+// sessions), CodeThrottled (the user requests new keys too often).
 func (s *DelegationService) Delegate(
 	ctx context.Context, c contract.Call, d session.DelegationRequest,
 ) (session.IssuedSession, error) {
@@ -37,6 +38,9 @@ func (s *DelegationService) Delegate(
 	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	t, err := s.authorizer.ResolveTarget(ctx, c)
 	if err != nil {
+		return session.IssuedSession{}, err
+	}
+	if err := s.keyRate.take(t); err != nil {
 		return session.IssuedSession{}, err
 	}
 	id, err := contract.NewID(s.random)

@@ -26,6 +26,7 @@ type RotationService struct {
 	passwords  *authn.Passwords
 	throttle   *authn.Throttle
 	responses  *responder
+	keyRate    *keyRateLimiter
 	random     io.Reader
 	logger     *slog.Logger
 }
@@ -33,7 +34,7 @@ type RotationService struct {
 // Rotate issues a new key for the target session. The old key stays valid for the policy's RotateGrace, and rotating it
 // again returns the same successor. If the rotation grants a role, the old key is invalid at once. Using the old key
 // after that revokes the session. Errors: CodeConflict (too many rotations within the grace period), CodeForbidden (the
-// session is bound to a device, or is about to be).
+// session is bound to a device, or is about to be), CodeThrottled (the user requests new keys too often).
 func (s *RotationService) Rotate(ctx context.Context, c contract.Call) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -50,6 +51,9 @@ func (s *RotationService) Rotate(ctx context.Context, c contract.Call) (session.
 func (s *RotationService) rotateKey(
 	ctx context.Context, t *access.Target, proof *fsmpb.Reauthentication,
 ) (session.IssuedSession, error) {
+	if err := s.keyRate.take(t); err != nil {
+		return session.IssuedSession{}, err
+	}
 	old := t.Presented().Key
 	successor, err := keyseal.NewSuccessor(old, s.random)
 	if err != nil {

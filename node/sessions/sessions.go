@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/node/internal/core"
@@ -35,8 +36,9 @@ type Config struct {
 	Owner               string                   // this node's id if its sessions are node-local; "" = shared by all nodes
 	NodeID              func() string
 
-	Random io.Reader
-	Logger *slog.Logger
+	Monotonic func() time.Duration // time since a fixed moment
+	Random    io.Reader
+	Logger    *slog.Logger
 }
 
 // Sessions groups the services of this package, whose methods are safe for concurrent use. It owns the node-local
@@ -52,9 +54,11 @@ type Sessions struct {
 	*RevocationService
 	*RevalidationService
 
-	fsm     *fsm.Machine
-	local   *localAttributes
-	metrics *metrics
+	fsm      *fsm.Machine
+	local    *localAttributes
+	metrics  *metrics
+	logger   *slog.Logger
+	quotaLog loglimit.Limiter
 }
 
 // New returns the session services of a node.
@@ -65,6 +69,7 @@ func New(c Config) *Sessions {
 	credentials := &credentialSealer{
 		core: c.Core, sealing: c.Sealing, keys: c.Keys, limits: c.Attributes, plainCredentials: c.PlainCredentials,
 	}
+	keyRate := &keyRateLimiter{now: c.Monotonic, logger: c.Logger, refilledAt: map[string]time.Duration{}}
 	return &Sessions{
 		LoginService: &LoginService{
 			core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, authorizer: c.Authorizer, keys: c.Keys,
@@ -78,10 +83,10 @@ func New(c Config) *Sessions {
 		},
 		RotationService: &RotationService{
 			core: c.Core, fsm: c.FSM, sealing: c.Sealing, authorizer: c.Authorizer, passwords: c.Passwords, throttle: c.Throttle,
-			responses: responses, random: c.Random, logger: c.Logger,
+			responses: responses, keyRate: keyRate, random: c.Random, logger: c.Logger,
 		},
 		DelegationService: &DelegationService{
-			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses, random: c.Random,
+			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses, keyRate: keyRate, random: c.Random,
 		},
 		DeviceService: &DeviceService{
 			core: c.Core, fsm: c.FSM, sealing: c.Sealing, responses: responses, deviceCookie: c.DeviceCookie, random: c.Random,
@@ -93,7 +98,7 @@ func New(c Config) *Sessions {
 		},
 		RevalidationService: &RevalidationService{core: c.Core, fsm: c.FSM, nodeID: c.NodeID},
 
-		fsm: c.FSM, local: local, metrics: metrics,
+		fsm: c.FSM, local: local, metrics: metrics, logger: c.Logger,
 	}
 }
 
@@ -101,6 +106,16 @@ func New(c Config) *Sessions {
 func (s *Sessions) OnRemove(id session.ID, cause fsm.SessionEndCause) {
 	s.metrics.ended.WithLabelValues(cause.String()).Inc()
 	s.local.drop(id)
+}
+
+// OnApply must be called for each applied entry. It logs the users who are at their memory quota.
+func (s *Sessions) OnApply(a *fsm.ApplyResult) {
+	for _, ended := range a.Ended {
+		if ended.Cause == fsm.CauseQuota {
+			s.quotaLog.Log(s.logger, slog.LevelWarn, "evicted",
+				"evicted the oldest sessions of a user at its memory quota", slog.String("user", ended.User))
+		}
+	}
 }
 
 // OnReplace must be called after a snapshot or a restore has replaced the sessions without removing each of them.

@@ -14,7 +14,8 @@ import (
 
 // IssueSiteCode returns a code that gives one browser a site session, whose parent is the caller's session at the login
 // host. The code is valid once, for contract.SiteCodeLifetime. The caller must have verified that the site is
-// registered. Errors: those of Check, CodeForbidden (the session is delegated, permanent or bound to a device).
+// registered. Errors: those of Check, CodeForbidden (the session is delegated, permanent or bound to a device),
+// CodeThrottled (the user requests new keys too often).
 func (s *DelegationService) IssueSiteCode(
 	ctx context.Context, c contract.Call, h contract.SiteHandoff,
 ) (code string, err error) {
@@ -34,6 +35,9 @@ func (s *DelegationService) IssueSiteCode(
 	}
 	if groupsExpired(*t.Session(), s.core.NowMS()) { // forward auth would reject the site session
 		return "", contract.ErrReauthenticationRequired()
+	}
+	if err := s.keyRate.take(t); err != nil {
+		return "", err
 	}
 	id, err := contract.NewID(s.random)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 func (s *Services) OnApply(a *fsm.ApplyResult) {
 	s.sealing.OnApply(a)
 	s.Hub.OnApply(a)
+	s.Sessions.OnApply(a)
 	if a.Emptied {
 		s.Sessions.OnReplace()
 	}

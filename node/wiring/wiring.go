@@ -123,7 +123,7 @@ func New(c Config) *Services {
 		Authorizer: authorizer, Keys: keys, Passwords: passwords, Throttle: throttle, Queries: queries,
 		Attributes: c.Attributes, LocalAttributeBytes: c.LocalAttributeBytes, PlainCredentials: c.PlainCredentials,
 		DeviceCookie: cmp.Or(c.DeviceCookie, contract.DefaultDeviceCookie), Owner: c.Owner, NodeID: c.Cluster.NodeID,
-		Random: c.Random, Logger: c.Logger,
+		Monotonic: c.Monotonic, Random: c.Random, Logger: c.Logger,
 	})
 	s.Accounts = accounts.New(accounts.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,

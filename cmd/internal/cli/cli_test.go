@@ -260,6 +260,10 @@ func TestCommands(t *testing.T) {
 		{line: "policy set web --attributes local", requests: `PATCH /v1/policies/web {"attributes":"local"}`},
 		{line: "policy set web --key-format hex32", requests: `PATCH /v1/policies/web {"key_format":"hex32"}`},
 		{line: "policy delete unused", out: []string{"policy unused deleted"}, requests: "DELETE /v1/policies/unused"},
+		{
+			line: "limits set --max-user-memory 16MiB", out: []string{"16 MiB", "changed"},
+			requests: `PATCH /v1/limits {"max_user_bytes":16777216}`,
+		},
 		{line: "limits show", out: []string{"MAX SESSIONS  ON LIMIT", "any           reject"}},
 		{
 			line:     "limits set --max-sessions 100 --on-limit evict_oldest",

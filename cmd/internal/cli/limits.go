@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -43,8 +44,14 @@ For limits per user, address or policy, use hydrastore policy set.`,
 			c.Flags().Var(policyFieldFlag{field, &given}, policyFieldWords(field, "-"), text)
 		}
 	}
+	var userMemory config.ByteSize
+	c.Flags().Var(&userMemory, "max-user-memory",
+		"memory quota of one user's sessions, such as 16MiB; 0 = 1/256 of the memory budget")
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		change := session.ClusterLimitsChange{MaxSessions: given.MaxSessions, OnLimit: given.OnLimit}
+		if c.Flags().Changed("max-user-memory") {
+			change.MaxUserBytes = new(int64(userMemory))
+		}
 		result, err := r.PatchLimits(ctx, change)
 		if err != nil {
 			return err

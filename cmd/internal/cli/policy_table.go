@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -81,7 +83,11 @@ func formatLimit(n int) string {
 }
 
 func limitsTable(l session.ClusterLimits) *table {
-	t := &table{header: []string{"max sessions", "on limit"}}
-	t.addRow(formatLimit(l.MaxSessions), string(l.OnLimit))
+	t := &table{header: []string{"max sessions", "on limit", "max user memory"}}
+	userMemory := "1/256 of the budget"
+	if l.MaxUserBytes != 0 {
+		userMemory = humanize.IBytes(uint64(l.MaxUserBytes))
+	}
+	t.addRow(formatLimit(l.MaxSessions), string(l.OnLimit), userMemory)
 	return t
 }

@@ -1,6 +1,7 @@
 package appdb
 
 import (
+	"cmp"
 	"math/bits"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
@@ -40,6 +41,22 @@ func (t *Table) memoryUse() memoryUse {
 func (t *Table) MemoryBytes() (total, applications int64) {
 	u := t.memoryUse()
 	return u.total, u.applications
+}
+
+// ReservedBytes returns the sum of the applications' shares, which other data must leave free. changed, unless it is
+// nil, is counted in place of the application of that name.
+func (t *Table) ReservedBytes(changed *session.Application) (bytes int64) {
+	pool := t.budget.ApplicationBytes()
+	add := func(a *session.Application) { bytes = min(bytes+min(cmp.Or(a.MaxMemoryBytes, pool), pool), pool) }
+	for name, a := range t.applications {
+		if changed == nil || changed.Name != name {
+			add(&a.settings.Application)
+		}
+	}
+	if changed != nil {
+		add(changed)
+	}
+	return bytes
 }
 
 // quota returns the bytes that an application may hold: its share, capped at the part of the budget that other data

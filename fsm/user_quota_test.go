@@ -1,0 +1,204 @@
+package fsm_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// A node of smallNodeBytes has a budget of 16 MiB, and so a quota of smallQuota sessions for each user.
+const smallNodeBytes, smallQuota = 256 << 20, 256
+
+// logInAll creates the sessions first to last for a user.
+func logInAll(l *log, user string, first, last int) {
+	l.t.Helper()
+	for n := first; n <= last; n++ {
+		l.must(create(trustedLogin(n, user)))
+	}
+}
+
+// wantActive checks how many of the keys first to last are valid.
+func wantActive(l *log, first, last, want int) {
+	l.t.Helper()
+	got := 0
+	for n := first; n <= last; n++ {
+		if _, ok := l.m.SessionByKey(keyOf(n)); ok {
+			got++
+		}
+	}
+	if got != want {
+		l.t.Errorf("%d of the keys %d to %d are valid, want %d", got, first, last, want)
+	}
+}
+
+// fillAttributes returns the command that makes session n cost 16 KiB.
+func fillAttributes(n int) *fsmpb.Command {
+	c := &fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(n)), Caller: system()}
+	for i := range 4 {
+		value := fmt.Appendf(nil, "%q", strings.Repeat("x", 3800))
+		c.Changes = append(c.Changes, &fsmpb.AttributeChange{Name: fmt.Sprint("a", i), Value: value})
+	}
+	return patch(c)
+}
+
+func TestUserQuota_EvictsOldestOfThatUser(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(reportMemory(smallNodeBytes, ""))
+	l.must(create(trustedLogin(1000, "bob")))
+	logInAll(l, "ann", 1, smallQuota)
+	l.reinstall()
+	ended := l.apply(create(trustedLogin(smallQuota+1, "ann"))).Ended
+	if len(ended) != 1 || ended[0].ID != idOf(1) || ended[0].User != "ann" || ended[0].Cause != fsm.CauseQuota {
+		t.Errorf("got %+v, want ann's first session with the cause quota", ended)
+	}
+
+	l.must(fillAttributes(2)) // the oldest session grows, and is spared
+	wantActive(l, 2, 2, 1)
+	wantActive(l, 3, 17, 0)
+	wantActive(l, 18, smallQuota+1, smallQuota-16)
+
+	l.must(revokeKey(2))
+	logInAll(l, "ann", 301, 316)
+	wantActive(l, 18, 316, smallQuota)
+	wantActive(l, 1000, 1000, 1)
+}
+
+func TestUserQuota_CountsDelegatedSessions(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(reportMemory(smallNodeBytes, ""))
+	next := 1
+	for range 20 {
+		parent := next
+		l.must(create(trustedLogin(parent, "ann")))
+		for next++; next <= parent+contract.MaxDelegatedSessions; next++ {
+			d := delegation(parent, next)
+			d.UserAgent = strings.Repeat("x", contract.MaxUserAgentBytes)
+			l.must(delegate(d))
+		}
+		wantActive(l, parent, next, 1+contract.MaxDelegatedSessions)
+		if got := l.m.MemoryBytes(); got > contract.MinUserBytes {
+			t.Fatalf("one user holds %d bytes", got)
+		}
+	}
+}
+
+func TestUserQuota_SparesParentOfGrowingSession(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(reportMemory(smallNodeBytes, ""))
+	l.must(create(trustedLogin(1, "ann")))
+	for n := 2; n <= 40; n++ {
+		l.must(delegate(delegation(1, n)))
+		l.must(fillAttributes(n))
+	}
+	wantActive(l, 1, 1, 1)
+	wantActive(l, 2, 40, smallQuota/16-1)
+}
+
+func TestUserQuota_RejectsPermanentSessionsButNoLogin(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(reportMemory(smallNodeBytes, ""))
+	policy := timers("default", 60_000, 0, 0)
+	policy.PermanentAllowed = ptr(true)
+	l.must(putPolicy(policy))
+	permanent := func(n int) *fsmpb.Command {
+		c := trustedLogin(n, "ann")
+		c.Permanent = true
+		return create(c)
+	}
+	for n := 1; n <= smallQuota; n++ {
+		l.must(permanent(n))
+	}
+	for _, c := range []*fsmpb.Command{permanent(300), delegate(delegation(1, 300)), fillAttributes(1)} {
+		l.wantField(c, session.CodeSessionLimit, "max_user_bytes")
+	}
+	l.must(create(trustedLogin(300, "ann")))
+	wantActive(l, 1, 300, smallQuota+1)
+}
+
+func TestUserQuota_CanBeRaisedAndLowered(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(reportMemory(smallNodeBytes, ""))
+	policy := timers("default", 60_000, 0, 0)
+	policy.MaxSessionsPerUser = ptr(uint32(400))
+	l.must(putPolicy(policy))
+	logInAll(l, "ann", 1, 400)
+	wantActive(l, 1, 400, 400)
+
+	policy.MaxSessionsPerUser = ptr(uint32(0))
+	l.must(putPolicy(policy))
+	l.wantCode(putLimits(&fsmpb.PutLimits{MaxUserBytes: ptr(int64(1)), Caller: system()}), session.CodeInvalid)
+	l.must(putLimits(&fsmpb.PutLimits{MaxUserBytes: ptr(int64(500 << 10)), Caller: system()}))
+	l.reinstall()
+	logInAll(l, "ann", 401, 510)
+	wantActive(l, 1, 510, 500)
+
+	l.must(putLimits(&fsmpb.PutLimits{MaxUserBytes: ptr(int64(0)), Caller: system()}))
+	logInAll(l, "ann", 511, 520) // each evicts two
+	wantActive(l, 1, 520, 490)
+}
+
+func TestUserQuota_IgnoresSessionKeys(t *testing.T) {
+	t.Parallel()
+	a := &shop{log: newLog(t, fsm.Options{}), name: "shop", ids: 100}
+	shared := application("shop", 0)
+	shared.Settings.Realm = session.ClusterRealm
+	a.must(putApplication(shared))
+	a.must(reportMemory(smallNodeBytes, ""))
+	for n := 1; n <= 2*smallQuota; n++ {
+		a.done(setText(n, "cart", "ann"))
+	}
+	logInAll(a.log, "ann", 1001, 1001+smallQuota)
+	wantActive(a.log, 1001, 1001+smallQuota, smallQuota)
+	a.wantText(1, "cart")
+}
+
+// fillWithUsers logs in new users with large attributes until the cluster rejects one.
+func fillWithUsers(l *log) {
+	l.t.Helper()
+	for n := 1; ; n++ {
+		if codeOf(l.do(create(trustedLogin(n, fmt.Sprint("user", n))))) == session.CodeOutOfMemory {
+			return
+		}
+		if code := codeOf(l.do(fillAttributes(n))); code != "" && code != session.CodeOutOfMemory {
+			l.t.Fatalf("got %s", code)
+		}
+	}
+}
+
+func TestMemoryBudget_UsersLeaveQuotasOfApplications(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.must(reportMemory(smallNodeBytes, ""))
+	fillWithUsers(a.log)
+	if shop, _ := a.m.Application("shop"); shop.Usage.QuotaBytes != 12<<20 {
+		t.Errorf("the application has a quota of %d bytes, want 12 MiB", shop.Usage.QuotaBytes)
+	}
+	if got := a.m.UserMemoryUsage(); got < 0.99 {
+		t.Errorf("got a usage of %v when logins are rejected", got)
+	}
+}
+
+func TestMemoryBudget_NewApplicationLeavesMemoryOfUsers(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(reportMemory(smallNodeBytes, ""))
+	for n := 1; l.m.MemoryBytes() < 5<<20; n++ {
+		l.must(create(trustedLogin(n, fmt.Sprint("user", n))))
+		l.must(fillAttributes(n))
+	}
+	shop := application("shop", 0)
+	l.wantField(putApplication(shop), session.CodeOutOfMemory, "max_memory_bytes")
+	shop.Settings.MaxMemoryBytes = 8 << 20
+	l.must(putApplication(shop))
+	l.must(create(trustedLogin(10_000, "ann")))
+}

@@ -1,0 +1,63 @@
+package sessions
+
+import (
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/loglimit"
+	"github.com/hydrastore/hydrastore/node/internal/access"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// A user may obtain keyBurst keys without a password at once, and then one every keyInterval.
+const (
+	keyBurst    = 1000
+	keyInterval = time.Second
+)
+
+// keyRateLimiter limits each user's delegations, hand-offs and rotations at this node. They cost the client nothing,
+// and each adds lines to the audit log, so one user could otherwise rotate its evidence away. It is a token bucket,
+// stored as the time at which it is full again. It is safe for concurrent use.
+type keyRateLimiter struct {
+	now    func() time.Duration
+	logger *slog.Logger
+	log    loglimit.Limiter
+
+	mu         sync.Mutex
+	refilledAt map[string]time.Duration // by user
+	prunedAt   time.Duration
+}
+
+// take counts a new key for the target's user, or returns CodeThrottled. Calls by services and admins for another
+// session are not counted.
+func (l *keyRateLimiter) take(t *access.Target) error {
+	user := t.Session().User
+	if t.ServiceCaller() != nil || l.allow(user) {
+		return nil
+	}
+	l.log.Log(l.logger, slog.LevelWarn, "throttled", "throttled a user who requests new keys too often",
+		slog.String("user", user))
+	return &session.Error{
+		Code: session.CodeThrottled, RetryAfter: keyInterval,
+		Message: "this user has made too many delegations, hand-offs and key rotations; retry later",
+	}
+}
+
+func (l *keyRateLimiter) allow(user string) bool {
+	const pruneInterval = time.Minute
+	now := l.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now-l.prunedAt > pruneInterval {
+		maps.DeleteFunc(l.refilledAt, func(_ string, at time.Duration) bool { return at <= now })
+		l.prunedAt = now
+	}
+	refilledAt := max(l.refilledAt[user], now) + keyInterval
+	if refilledAt-now > keyBurst*keyInterval {
+		return false
+	}
+	l.refilledAt[user] = refilledAt
+	return true
+}
