@@ -176,7 +176,10 @@ func (rt *router) logAndCountRequest(c echo.Context, requestID string, code sess
 		attrs = append(attrs, slog.Bool("operator", true))
 	}
 	attrs = append(attrs, protocolAttrs...)
-	s.config.Logger.LogAttrs(r.Context(), level, "request", attrs...)
+	// Unlike Logger.LogAttrs, this does not walk the stack for a source position that the log does not show.
+	record := slog.NewRecord(time.Now(), level, "request", 0)
+	record.AddAttrs(attrs...)
+	_ = s.config.Logger.Handler().Handle(r.Context(), record) // there is nowhere to report a logging error
 }
 
 // accessLogLevel returns the log level of a request. Health checks and scrapes are logged at Debug.

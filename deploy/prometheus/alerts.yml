@@ -126,6 +126,20 @@ groups:
           summary: The {{ $labels.listener }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: Replace the certificate file. The node reloads it automatically.
 
+      - alert: HydrastoreLogLinesDropped
+        expr: increase(hydrastore_dropped_log_lines_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops log lines."
+          description: Check the reader of its standard error, such as journald or the container's log driver.
+
+      - alert: HydrastoreAuditLinesLost
+        expr: increase(hydrastore_audit_lost_lines_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The audit log of {{ $labels.instance }} has a gap.
+          description: Check the disk of audit.file, or the reader of standard output.
+
       - alert: HydrastoreNoBackup
         expr: |
           sum by (job) (increase(hydrastore_backup_pause_seconds_count[26h])) == 0

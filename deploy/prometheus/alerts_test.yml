@@ -117,3 +117,17 @@ tests:
       - expr: *firing
         eval_time: 80m
         exp_samples: [{labels: '{alertname="HydrastoreMemoryBudget"}', value: 1}]
+
+  - name: the reader of a node's output stalls after 20 minutes, for 5 minutes
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_dropped_log_lines_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
+      - {series: 'hydrastore_audit_lost_lines_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 19m}
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="HydrastoreLogLinesDropped"}', value: 1}
+          - {labels: '{alertname="HydrastoreAuditLinesLost"}', value: 1}
+      - {expr: *firing, eval_time: 45m}

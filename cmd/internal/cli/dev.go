@@ -7,7 +7,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/dev"
-	"github.com/hydrastore/hydrastore/cmd/internal/server"
 )
 
 func (p *Program) devCommand() *cobra.Command {
@@ -39,7 +38,8 @@ It runs until Ctrl-C. With --once it exits after the checks. The exit code is 1 
 			o.Logger = slog.New(slog.DiscardHandler) // important failures are returned as errors
 			if verbose {
 				o.Base.Log.Format = "text"
-				o.Logger = server.NewLogger(p.Stderr, o.Base.Log)
+				o.Logger = p.startLog(o.Base.Log)
+				o.DroppedLogLines = p.log.Dropped
 			}
 			return dev.Run(c.Context(), o)
 		},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/cmd/internal/logqueue"
+	"github.com/hydrastore/hydrastore/cmd/internal/server"
 )
 
 // Program is one invocation of hydrastore. Its fields are its whole environment, so tests can substitute them.
@@ -29,6 +32,7 @@ type Program struct {
 	LimitMemory func(bytes int64)
 
 	connections map[*cobra.Command]*connectionFlags // of the client commands
+	log         *logqueue.Queue                     // of the commands that run nodes; otherwise nil
 }
 
 // Run executes the command in Args and returns its exit code. Cancelling ctx shuts down server and dev gracefully and
@@ -40,8 +44,19 @@ func (p *Program) Run(ctx context.Context) int {
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
 	err := root.ExecuteContext(ctx)
-	printError(p.Stderr, err)
+	errorOutput := p.Stderr
+	if p.log != nil {
+		defer p.log.Close()
+		errorOutput = p.log // a failed node must exit even if standard error is blocked
+	}
+	printError(errorOutput, err)
 	return exitCode(err)
+}
+
+// startLog returns a logger that writes to standard error and never blocks. Run flushes it. Call it only once.
+func (p *Program) startLog(c config.Log) *slog.Logger {
+	p.log = logqueue.New(p.Stderr, func(w io.Writer) slog.Handler { return server.NewLogHandler(w, c) })
+	return p.log.Logger()
 }
 
 func (p *Program) rootCommand() *cobra.Command {

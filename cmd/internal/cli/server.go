@@ -32,9 +32,10 @@ the file HYDRASTORE_ADMIN_PASSWORD_FILE.`,
 			if p.LimitMemory != nil {
 				p.LimitMemory(settings.MemoryLimit())
 			}
+			logger := p.startLog(settings.Log)
 			return server.Run(c.Context(), server.Options{
 				Config: settings, AdminPassword: password, Version: p.version().Version,
-				Logger: server.NewLogger(p.Stderr, settings.Log), Notify: p.Notify,
+				Logger: logger, DroppedLogLines: p.log.Dropped, Notify: p.Notify,
 			})
 		},
 	}

@@ -268,7 +268,8 @@ func (l *loader) logAndEventSettings() []Setting {
 		{Key: "log.level", Default: "info", value: enumParser("debug", "info", "warn", "error").bindFunc(setLevel),
 			Help: "Minimum level of the messages that are logged."},
 		{Key: "log.format", Default: "json", value: enumParser("json", "text").bindTo(&c.Log.Format),
-			Help: "Format of the log, which is written to standard error."},
+			Help: "Format of the log, which is written to standard error. Lines below `warn` are buffered for up to 50 ms. " +
+				"If the output is blocked, lines are [dropped](monitoring.md#hydrastoreloglinesdropped)."},
 		{Key: "log.requests", Default: "true", value: boolParser().bindTo(&c.Log.Requests),
 			Help: "Log every request. `false` logs only failed requests, which is cheaper under load."},
 		{Key: "audit.file", value: stringParser().bindTo(&c.Audit.File),

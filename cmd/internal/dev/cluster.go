@@ -65,7 +65,8 @@ func (c *cluster) start(ctx context.Context, o Options) error {
 	c.audit = c.nodeConfig(o.Base, 0).Audit.File
 	for i := range c.layouts {
 		s, err := server.Start(ctx, server.Options{
-			Config: c.nodeConfig(o.Base, i), AdminPassword: o.AdminPassword, Version: o.Version, Logger: o.Logger,
+			Config: c.nodeConfig(o.Base, i), AdminPassword: o.AdminPassword, Version: o.Version,
+			Logger: o.Logger, DroppedLogLines: o.DroppedLogLines,
 			Fatal: func(err error) { c.failed <- fmt.Errorf("%s failed: %w", c.layouts[i].name, err) },
 		})
 		if err != nil {

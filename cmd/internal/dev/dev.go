@@ -49,7 +49,9 @@ type Options struct {
 	Once          bool          // exit after the checks
 	Version       string
 	Out           io.Writer
-	Logger        *slog.Logger
+	// Logger and DroppedLogLines are as in server.Options. The nodes share them.
+	Logger          *slog.Logger
+	DroppedLogLines func() uint64
 }
 
 // Validate reports invalid options, using the command's flag names.

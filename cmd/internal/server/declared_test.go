@@ -30,7 +30,7 @@ func TestServer_DeclaredKeyWorksWheneverReady(t *testing.T) {
 		"api_keys": fmt.Sprintf("{nightly: {role: backup, keys_file: %q}}", file), "log.level": "debug",
 	})
 	var log logBuffer
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: server.NewLogger(&log, c.Log), Fatal: fatal(t)})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: newLogger(&log, c.Log), Fatal: fatal(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

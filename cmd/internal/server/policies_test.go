@@ -34,7 +34,7 @@ func TestStart_WarnsOfPolicyDrift(t *testing.T) {
 			server.Options{
 				Config:        c.settings,
 				AdminPassword: adminPassword,
-				Logger:        server.NewLogger(&log, c.settings.Log),
+				Logger:        newLogger(&log, c.settings.Log),
 				Fatal:         fatal(t),
 			},
 		)

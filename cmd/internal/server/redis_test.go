@@ -21,7 +21,7 @@ func TestRedisProtocol(t *testing.T) {
 	dir := newDataDir(t)
 	c := settingsIn(t, dir, map[string]string{"protocols.redis.listen": "127.0.0.1:0", "limits.application_value": "1KiB"})
 	s, err := server.Start(t.Context(), server.Options{
-		Config: c, AdminPassword: adminPassword, Version: "v1", Logger: server.NewLogger(&logBuffer{},
+		Config: c, AdminPassword: adminPassword, Version: "v1", Logger: newLogger(&logBuffer{},
 			c.Log), Fatal: fatal(t),
 	})
 	if err != nil {

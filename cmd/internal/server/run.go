@@ -21,6 +21,7 @@ const auditReopenTimeout = 10 * time.Second
 // fails, or does not stop in time. The process must then exit, because parts of the node may still be running.
 // Options.Fatal is also called if it is set.
 func Run(ctx context.Context, o Options) error {
+	signal.Ignore(syscall.SIGPIPE) // otherwise the process would die with the reader of its log or audit output
 	failed := make(chan error, 1)
 	onFatal := o.Fatal
 	o.Fatal = func(err error) {

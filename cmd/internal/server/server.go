@@ -27,7 +27,10 @@ type Options struct {
 	Config        config.Config
 	AdminPassword string // for the initial admin, created if the cluster has none; "" = do not create
 	Version       string // shown to operators
-	Logger        *slog.Logger
+	// Logger must not block: Raft's goroutines log, too.
+	Logger *slog.Logger
+	// DroppedLogLines returns the number of lines that Logger has dropped. It may be nil.
+	DroppedLogLines func() uint64
 	// Fatal is called at most once, from any goroutine, on an unrecoverable error. The node's data is safe on disk. The
 	// process must exit without calling Shutdown, which might hang. Fatal must not block. Required.
 	Fatal func(error)
@@ -122,7 +125,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		newCertificateCollector(o.Config))
+		newCertificateCollector(o.Config), newDroppedLogLinesCounter(o.DroppedLogLines))
 	if s.node, err = s.openNode(ctx, o, registry); err != nil {
 		return nil, err
 	}

@@ -129,7 +129,7 @@ func TestServer_ServesAndStops(t *testing.T) {
 			Config:        c,
 			AdminPassword: adminPassword,
 			Version:       "v1",
-			Logger:        server.NewLogger(&log, c.Log),
+			Logger:        newLogger(&log, c.Log),
 			Fatal:         fatal(t),
 		},
 	)
@@ -208,7 +208,7 @@ func TestRun_StopsOnCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- server.Run(ctx, server.Options{Config: c, Logger: server.NewLogger(&log, c.Log)})
+		ended <- server.Run(ctx, server.Options{Config: c, Logger: newLogger(&log, c.Log)})
 	}()
 	testutil.Eventually(t, "started", func() bool { return strings.Contains(log.String(), "node started") })
 	cancel()
@@ -236,7 +236,7 @@ func TestRun_StopsOnFatalError(t *testing.T) {
 	reported := make(chan error, 1)
 	ended := make(chan error, 1)
 	go func() {
-		ended <- server.Run(t.Context(), server.Options{Config: first, Logger: server.NewLogger(&log, c.Log),
+		ended <- server.Run(t.Context(), server.Options{Config: first, Logger: newLogger(&log, c.Log),
 			Fatal: func(err error) { reported <- err }})
 	}()
 	testutil.Eventually(t, "started", func() bool { return strings.Contains(log.String(), "node started") })
@@ -378,3 +378,6 @@ func TestAPI_AcceptsLargeAttributes(t *testing.T) {
 		t.Errorf("%d bytes came back, %v; want 64 KiB", len(checked.Attributes["id_token"]), err)
 	}
 }
+
+// newLogger returns a logger without a queue, so that a test can read a line as soon as it is logged.
+func newLogger(w io.Writer, c config.Log) *slog.Logger { return slog.New(server.NewLogHandler(w, c)) }

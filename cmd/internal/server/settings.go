@@ -5,6 +5,8 @@ import (
 	"io"
 	"log/slog"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/encryption"
@@ -22,13 +24,26 @@ func ldapAuthenticators(c config.Config) (all []auth.Authenticator, err error) {
 	return all, nil
 }
 
-// NewLogger returns a logger that writes to w as configured.
-func NewLogger(w io.Writer, c config.Log) *slog.Logger {
+// NewLogHandler returns a handler that formats the log as configured, and writes it to w.
+func NewLogHandler(w io.Writer, c config.Log) slog.Handler {
 	options := &slog.HandlerOptions{Level: c.Level}
 	if c.Format == "text" {
-		return slog.New(slog.NewTextHandler(w, options))
+		return slog.NewTextHandler(w, options)
 	}
-	return slog.New(slog.NewJSONHandler(w, options))
+	return slog.NewJSONHandler(w, options)
+}
+
+// newDroppedLogLinesCounter exports Options.DroppedLogLines, which may be nil.
+func newDroppedLogLinesCounter(dropped func() uint64) prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "hydrastore_dropped_log_lines_total",
+		Help: "Log lines dropped because standard error was blocked or failed.",
+	}, func() float64 {
+		if dropped == nil {
+			return 0
+		}
+		return float64(dropped())
+	})
 }
 
 func warnIfStorageUnencrypted(log *slog.Logger, keys encryption.Keyring) {
