@@ -2588,7 +2588,7 @@ components:
           type: string
           description: |
             `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
-            `login_after_revoke` or `hidden_pattern`.
+            `overloaded`, `login_after_revoke` or `hidden_pattern`.
         detail: {type: string, description: "A command's name, a session prefix or a key class; never a key or value."}
         count: {type: integer, format: int64}
         last_at: {type: string, format: date-time}
@@ -2929,6 +2929,17 @@ components:
       additionalProperties: false
       properties:
         id: {type: string, description: "The id of a voter. Default: the most up-to-date voter."}
+    ShedRequests:
+      type: object
+      description: |
+        The requests of one application or user that a node rejected because they exceeded their share. Both names are
+        absent for clients without a key and for the node's own writes.
+      required: [count, last_at]
+      properties:
+        application: {type: string, x-go-type-skip-optional-pointer: true}
+        user: {type: string, x-go-type-skip-optional-pointer: true}
+        count: {type: integer, format: uint64, description: Starts anew after five minutes without a rejection.}
+        last_at: {type: string, format: date-time}
     ClusterStatus:
       type: object
       required:
@@ -2953,6 +2964,13 @@ components:
           type: integer
           format: int64
           description: The limit of `memory_bytes`. 0 until a node has reported its memory.
+        shed:
+          type: array
+          x-go-type-skip-optional-pointer: true
+          description: |
+            The applications and users that have overloaded the receiving node in the last five minutes: at most ten,
+            with the highest count first. Absent if there are none.
+          items: {$ref: "#/components/schemas/ShedRequests"}
         healthy: {type: boolean, description: There is a leader and all voters are healthy.}
         failures_tolerated:
           type: integer

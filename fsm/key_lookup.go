@@ -151,6 +151,28 @@ func (m *Machine) SessionByKey(h session.KeyHash) (SessionRecord, bool) {
 	return r, true
 }
 
+// KeyOwner is the user or application that a key belongs to.
+type KeyOwner struct {
+	Name          string // "" for an unknown key
+	IsApplication bool
+}
+
+// KeyOwner returns the owner of a valid key, or the zero value.
+func (m *Machine) KeyOwner(h session.KeyHash) KeyOwner {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	s := stateOf(m)
+	slot, _ := s.findValidKey(h, m.self())
+	if slot == 0 {
+		return KeyOwner{}
+	}
+	r := s.sessions.at(slot)
+	if a := s.applicationOfKey(r); a != nil {
+		return KeyOwner{Name: a.Settings().Name, IsApplication: true}
+	}
+	return KeyOwner{Name: string(s.users.name(r.user))}
+}
+
 // KeyExpiry returns when a rotated or device-bound key expires (0 = already expired), or false for any other key. The
 // caller compares it with its own time, which is more recent than the replicated clock.
 func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {

@@ -131,7 +131,7 @@ type Limits struct {
 	WaitingReads    int // reads waiting for one read index before more are rejected; default 65,536
 	BatchCommands   int // commands in one batch and in one log entry; default 1,024
 	BatchBytes      int // bytes in one batch and in one log entry; default 256 KiB
-	BatchesInFlight int // this node's pending batches, beyond which commands join the next batch; default 8
+	BatchesInFlight int // this node's pending batches, of which one application gets half; default 16
 	InboxBatches    int // batches waiting at the leader; default 1,024
 
 	// Touches that are acknowledged but not yet replicated, before more are written synchronously; default 16,384.
@@ -159,7 +159,7 @@ func DefaultConfig() Config {
 func DefaultLimits() Limits {
 	return Limits{
 		QueueCommands: 65_536, QueueBytes: 256 << 20, WaitingReads: 65_536, BatchCommands: 1_024, BatchBytes: 256 << 10,
-		BatchesInFlight: 8, InboxBatches: 1_024, PendingTouches: 16_384, TouchInterval: 250 * time.Millisecond,
+		BatchesInFlight: 16, InboxBatches: 1_024, PendingTouches: 16_384, TouchInterval: 250 * time.Millisecond,
 		LocalAttributeBytes: 64 << 20, EventBytes: events.DefaultBytes, Subscribers: 256,
 	}
 }

@@ -23,6 +23,16 @@ type ClusterStatus struct {
 	// MemoryBytes is the size of the replicated data, as counted for memory limits. MemoryBudgetBytes is its limit; 0 =
 	// not determined yet.
 	MemoryBytes, MemoryBudgetBytes int64
+	// Shed names the applications and users that have overloaded the responding node in the last five minutes, at most
+	// ten, with the highest count first.
+	Shed []ShedRequests
+}
+
+// ShedRequests counts the requests of one application or user that a node rejected because they exceeded their share.
+type ShedRequests struct {
+	Application, User string // at most one is set; neither for clients without a key and for the node itself
+	Count             uint64 // since five minutes passed without one
+	LastAt            time.Time
 }
 
 // NonVoter is the Role of a Member without a vote, whose loss does not affect quorum.

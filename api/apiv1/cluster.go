@@ -13,19 +13,31 @@ func FromClusterStatus(s session.ClusterStatus) ClusterStatus {
 		AppliedIndex: s.Applied, FormatLevel: s.FormatLevel, Time: Timestamp(s.Time), Sessions: s.Sessions,
 		SessionsNode: s.SessionsOf, Healthy: s.Healthy, FailuresTolerated: s.Failures, Phase: s.Phase,
 		PhaseSince: Timestamp(s.PhaseSince), MemoryBytes: s.MemoryBytes, MemoryBudgetBytes: s.MemoryBudgetBytes,
-		Members: mapSlice(s.Members, fromMember),
+		Members: mapSlice(s.Members, fromMember), Shed: mapSlice(s.Shed, fromShedRequests),
 	}
 }
 
 // ToDomain is the inverse of FromClusterStatus.
 func (m ClusterStatus) ToDomain() session.ClusterStatus {
-	return session.ClusterStatus{
+	status := session.ClusterStatus{
 		ClusterID: m.ClusterID, NodeID: m.NodeID, LeaderID: valueOr(m.LeaderID, ""), Term: m.Term, CommitIndex: m.CommitIndex,
 		Applied: m.AppliedIndex, FormatLevel: m.FormatLevel, Time: time.Time(m.Time), Sessions: m.Sessions,
 		SessionsOf: m.SessionsNode, Healthy: m.Healthy, Failures: m.FailuresTolerated, Phase: m.Phase,
 		PhaseSince: time.Time(m.PhaseSince), MemoryBytes: m.MemoryBytes, MemoryBudgetBytes: m.MemoryBudgetBytes,
 		Members: mapSlice(m.Members, Member.toDomain),
 	}
+	for _, shed := range m.Shed {
+		status.Shed = append(status.Shed, shed.toDomain())
+	}
+	return status
+}
+
+func fromShedRequests(s session.ShedRequests) ShedRequests {
+	return ShedRequests{Application: s.Application, User: s.User, Count: s.Count, LastAt: Timestamp(s.LastAt)}
+}
+
+func (m ShedRequests) toDomain() session.ShedRequests {
+	return session.ShedRequests{Application: m.Application, User: m.User, Count: m.Count, LastAt: time.Time(m.LastAt)}
 }
 
 func fromMember(s session.Member) Member {

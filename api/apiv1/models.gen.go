@@ -403,7 +403,11 @@ type ClusterStatus struct {
 	// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
 	// covers. Absent if it covers the whole cluster.
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
-	Term         uint64       `json:"term"`
+
+	// Shed The applications and users that have overloaded the receiving node in the last five minutes: at most ten,
+	// with the highest count first. Absent if there are none.
+	Shed []ShedRequests `json:"shed,omitempty,omitzero"`
+	Term uint64         `json:"term"`
 
 	// Time The replicated clock.
 	Time Timestamp `json:"time"`
@@ -546,7 +550,7 @@ type Incident struct {
 	Detail string `json:"detail"`
 
 	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
-	// `login_after_revoke` or `hidden_pattern`.
+	// `overloaded`, `login_after_revoke` or `hidden_pattern`.
 	Kind   session.IncidentKind `json:"kind"`
 	LastAt Timestamp            `json:"last_at"`
 }
@@ -1236,6 +1240,17 @@ type SessionPatterns = []string
 // SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
 // covers. Absent if it covers the whole cluster.
 type SessionsNode = string
+
+// ShedRequests The requests of one application or user that a node rejected because they exceeded their share. Both names are
+// absent for clients without a key and for the node's own writes.
+type ShedRequests struct {
+	Application string `json:"application,omitempty,omitzero"`
+
+	// Count Starts anew after five minutes without a rejection.
+	Count  uint64    `json:"count"`
+	LastAt Timestamp `json:"last_at"`
+	User   string    `json:"user,omitempty,omitzero"`
+}
 
 // Sites The hosts for which a service may perform trusted logins, in lower case and without a port; at most 64. Empty or
 // omitted means none. A session at the login host opens all registered sites.

@@ -93,12 +93,19 @@ groups:
       # Not increase(): the counters are replicated, so a restarted node counts old incidents again as it replays the log.
       - alert: HydrastoreApplicationErrors
         expr: |
-          max by (job, application, kind) (hydrastore_application_incidents_total{kind!~"evicted|stale_write"})
+          max by (job, application, kind) (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded"})
             > max by (job, application, kind) (max_over_time(hydrastore_application_incidents_total[5m] offset 15m))
         labels: {severity: warning}
         annotations:
           summary: Commands of {{ $labels.application }} fail ({{ $labels.kind }}). Its library may hide that.
           description: Run hydrastore app show {{ $labels.application }} for details.
+
+      - alert: HydrastoreOverload
+        expr: sum by (job, application, user) (hydrastore_requests_shed_recent) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ or $labels.application $labels.user "Traffic without a key" }} sends more than the cluster can do.'
+          description: Only its own requests are rejected. Find out why it sends so much, or give it a cluster of its own.
 
       - alert: HydrastorePasswordGuessing
         expr: |

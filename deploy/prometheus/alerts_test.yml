@@ -131,3 +131,15 @@ tests:
           - {labels: '{alertname="HydrastoreLogLinesDropped"}', value: 1}
           - {labels: '{alertname="HydrastoreAuditLinesLost"}', value: 1}
       - {expr: *firing, eval_time: 45m}
+
+  - name: an application overloads a node from minute 10 to 20
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_requests_shed_recent{job="hydrastore"}', values: "0x9 stale _x9 0x10"}
+      - {series: 'hydrastore_requests_shed_recent{job="hydrastore", application="shop"}', values: "_x10 100+100x9 stale"}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="HydrastoreOverload"}', value: 1}]
+      - {expr: *firing, eval_time: 25m}

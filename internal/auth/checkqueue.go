@@ -9,7 +9,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // reservedShare is the divisor for reserving slots: 1/4 for callers from networks with an earlier successful login, and
@@ -103,7 +102,7 @@ func (q *PasswordCheckQueue) Acquire(ctx context.Context, c Caller) (done func()
 	select {
 	case admitted := <-w.admitted:
 		if !admitted {
-			return nil, errQueueFull()
+			return nil, fairqueue.ErrOverloaded("password checks")
 		}
 		return sync.OnceFunc(func() { q.release(w) }), nil
 	case <-ctx.Done():
@@ -127,14 +126,6 @@ func (q *PasswordCheckQueue) WaiterCount() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.waiting.Len()
-}
-
-func errQueueFull() error {
-	return &session.Error{
-		Code:       session.CodeOverloaded,
-		Message:    "too many logins are waiting for their password check",
-		RetryAfter: time.Second,
-	}
 }
 
 // enqueue admits, queues or rejects w. If the queue is full, it evicts another waiter.

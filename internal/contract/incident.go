@@ -10,7 +10,7 @@ import (
 func IncidentKinds() []session.IncidentKind {
 	return []session.IncidentKind{
 		session.IncidentUnsupported, session.IncidentTooLarge, session.IncidentStaleWrite, session.IncidentOutOfMemory,
-		session.IncidentEvicted,
+		session.IncidentEvicted, session.IncidentOverloaded,
 		session.IncidentScriptLimit, session.IncidentHiddenPattern, session.IncidentLoginAfterRevoke,
 	}
 }

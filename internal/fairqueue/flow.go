@@ -73,6 +73,21 @@ func (f *flow[K, T]) firstEligibleHead(eligible func(T) bool) *Item[K, T] {
 	return nil
 }
 
+// visit calls yield for each request, and returns false as soon as yield does.
+func (f *flow[K, T]) visit(yield func(T) bool) bool {
+	for _, item := range f.items {
+		if !yield(item.Value) {
+			return false
+		}
+	}
+	for _, member := range f.members {
+		if !member.visit(yield) {
+			return false
+		}
+	}
+	return true
+}
+
 // remove takes an item out of this flow, and drops the flows that become empty.
 func (f *flow[K, T]) remove(item *Item[K, T]) {
 	f.items = without(f.items, item)

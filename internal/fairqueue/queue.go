@@ -2,6 +2,7 @@ package fairqueue
 
 import (
 	"context"
+	"iter"
 	"time"
 )
 
@@ -57,6 +58,12 @@ func (q *Queue[K, T]) NextInGroup(eligible func(group K) bool) *Item[K, T] {
 // NextFunc is Next among the flows whose oldest request is eligible. It may visit every flow.
 func (q *Queue[K, T]) NextFunc(eligible func(T) bool) *Item[K, T] {
 	return q.root.firstEligibleHead(eligible)
+}
+
+// Values iterates over the requests, flow by flow, and within a flow in the order of their arrival. The queue must not
+// change meanwhile.
+func (q *Queue[K, T]) Values() iter.Seq[T] {
+	return func(yield func(T) bool) { q.root.visit(yield) }
 }
 
 // Serve removes a waiting item that now gets the resource, and ends the turn of its flow.

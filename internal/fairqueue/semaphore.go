@@ -2,6 +2,7 @@ package fairqueue
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -105,10 +106,13 @@ func (s *Semaphore) release(flow string) {
 	}
 }
 
+// ErrShed is the cause of every error of ErrOverloaded.
+var ErrShed = errors.New("load is shed")
+
 // ErrOverloaded returns the error for a request that a queue rejected. work is a plural noun for what is waiting.
 func ErrOverloaded(work string) error {
 	return &session.Error{
-		Code: session.CodeOverloaded, RetryAfter: time.Second,
+		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: ErrShed,
 		Message: "too many " + work + " are waiting; the request was not executed",
 	}
 }

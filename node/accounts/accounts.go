@@ -24,7 +24,6 @@ type Config struct {
 	Throttle      *authn.Throttle
 	SecondFactors *authn.SecondFactors
 	Hasher        *auth.Hasher
-	Queries       *core.QueryLimiter
 
 	Owner string // this node's id if session counts cover only its node-local sessions; "" = the whole cluster
 
@@ -47,7 +46,7 @@ func New(c Config) *Accounts {
 			core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, authorizer: c.Authorizer, passwords: c.Passwords,
 			throttle: c.Throttle, hasher: c.Hasher, owner: c.Owner, logger: c.Logger,
 		},
-		SearchService: &SearchService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, queries: c.Queries, owner: c.Owner},
+		SearchService: &SearchService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, owner: c.Owner},
 		SecondFactorService: &SecondFactorService{
 			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, factors: c.SecondFactors, random: c.Random,
 		},

@@ -21,7 +21,6 @@ type SearchService struct {
 	core       *core.Core
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
-	queries    *core.QueryLimiter
 	owner      string
 }
 
@@ -52,7 +51,7 @@ func (s *SearchService) SearchUsers(
 		return session.UserList{}, err
 	}
 	if f != (contract.UserFilter{}) {
-		done, err := s.queries.Acquire(ctx)
+		done, err := s.core.AcquireQuerySlot(ctx, c)
 		if err != nil {
 			return session.UserList{}, err
 		}
@@ -117,7 +116,7 @@ func (s *SearchService) ListGroups(ctx context.Context, c contract.Call) (list c
 	if _, err := s.authorizer.AuthorizeRead(ctx, c, contract.ScopeRead); err != nil {
 		return list, err
 	}
-	done, err := s.queries.Acquire(ctx)
+	done, err := s.core.AcquireQuerySlot(ctx, c)
 	if err != nil {
 		return list, err
 	}

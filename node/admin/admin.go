@@ -26,7 +26,6 @@ type Config struct {
 	Sealing      *sealing.Keyring
 	Authorizer   *access.Authorizer
 	Hasher       *auth.Hasher
-	Queries      *core.QueryLimiter
 	Users        Users
 	Applications Applications
 	Sessions     Sessions
@@ -64,9 +63,9 @@ func New(c Config) *Admin {
 		ClusterService: &ClusterService{
 			core: c.Core, fsm: c.FSM, log: c.Log, cluster: c.Cluster, authorizer: c.Authorizer, owner: c.Owner,
 		},
-		PolicyService: &PolicyService{core: c.Core, fsm: c.FSM, log: c.Log, authorizer: c.Authorizer, queries: c.Queries},
+		PolicyService: &PolicyService{core: c.Core, fsm: c.FSM, log: c.Log, authorizer: c.Authorizer},
 		ReportService: &ReportService{
-			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, queries: c.Queries, history: c.History,
+			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, history: c.History,
 		},
 		ResealService: &ResealService{core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, authorizer: c.Authorizer},
 		Readiness: &Readiness{

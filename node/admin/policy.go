@@ -17,7 +17,6 @@ type PolicyService struct {
 	fsm        *fsm.Machine
 	log        core.Log
 	authorizer *access.Authorizer
-	queries    *core.QueryLimiter
 }
 
 // ListPolicies returns all policies sorted by name. It requires ScopeRead.
@@ -161,7 +160,7 @@ func (s *PolicyService) PreviewPolicy(
 	if err := s.core.FlushTouches(ctx); err != nil { // as the change would
 		return session.PolicyPreview{}, err
 	}
-	done, err := s.queries.Acquire(ctx)
+	done, err := s.core.AcquireQuerySlot(ctx, c)
 	if err != nil {
 		return session.PolicyPreview{}, err
 	}

@@ -17,7 +17,6 @@ type ReportService struct {
 	core       *core.Core
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
-	queries    *core.QueryLimiter
 	history    HistoryFunc
 }
 
@@ -64,7 +63,7 @@ func (s *ReportService) History(
 	if s.history == nil {
 		return session.HistoryPage{Off: true}, nil
 	}
-	done, err := s.queries.Acquire(ctx)
+	done, err := s.core.AcquireQuerySlot(ctx, c)
 	if err != nil {
 		return session.HistoryPage{}, err
 	}

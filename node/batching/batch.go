@@ -1,9 +1,51 @@
 package batching
 
-import "github.com/hydrastore/hydrastore/fsm/fsmpb"
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+)
 
 // Batch is a group of commands that share a log entry and an outcome.
-type Batch struct{ commands Commands }
+type Batch struct {
+	commands    Commands
+	groups      []batchPart // as at the start, before any command was withdrawn
+	started     time.Time
+	interrupted bool
+}
+
+// batchPart is the cost of one group's commands in a batch.
+type batchPart struct {
+	group string
+	cost  time.Duration
+}
+
+func (b *Batch) add(p *pendingCommand) {
+	b.commands = append(b.commands, p)
+	if i := b.indexOf(p.flow.Group); i >= 0 {
+		b.groups[i].cost += p.load().Cost()
+		return
+	}
+	b.groups = append(b.groups, batchPart{group: p.flow.Group, cost: p.load().Cost()})
+}
+
+func (b *Batch) indexOf(group string) int {
+	return slices.IndexFunc(b.groups, func(part batchPart) bool { return part.group == group })
+}
+
+func (b *Batch) costOf(group string) time.Duration {
+	if i := b.indexOf(group); i >= 0 {
+		return b.groups[i].cost
+	}
+	return 0
+}
+
+// Group returns the group of flows that has the largest part in the batch. The leader charges the batch to it.
+func (b *Batch) Group() string {
+	return slices.MaxFunc(b.groups, func(x, y batchPart) int { return cmp.Compare(x.cost, y.cost) }).group
+}
 
 // HasWaiters reports whether any caller is still waiting for an unsent command.
 func (b *Batch) HasWaiters() bool {
@@ -39,9 +81,14 @@ func (b *Batch) MarkSent() Commands {
 	return live
 }
 
-// Requeue requeues the commands after an attempt that had no effect. Abandoned commands, whose callers already got an
-// unknown outcome, are not retried.
+// MarkInterrupted records that the log was unavailable during the batch's delivery, as in an election. The delay is then
+// not taken for overload.
+func (b *Batch) MarkInterrupted() { b.interrupted = true }
+
+// Requeue requeues the commands after an attempt that had no effect, or could not be made. Abandoned commands, whose
+// callers already got an unknown outcome, are not retried. It implies MarkInterrupted.
 func (b *Batch) Requeue() {
+	b.MarkInterrupted()
 	for _, p := range b.commands {
 		p.stage.CompareAndSwap(stageSent, stageQueued)
 	}
@@ -52,6 +99,14 @@ func (b *Batch) Fail(err error) { b.commands.Fail(err) }
 
 // Commands holds the commands of a batch that may be in the log.
 type Commands []*pendingCommand
+
+// Work returns the declared work of the commands.
+func (c Commands) Work() (work time.Duration) {
+	for _, p := range c {
+		work += p.work
+	}
+	return work
+}
 
 // Encoded returns the encoded commands.
 func (c Commands) Encoded() [][]byte {

@@ -4,16 +4,33 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func acceptAll(*fsmpb.Command) error { return nil }
+// newOutbox returns an outbox that accepts all commands, and reads their flow from a command that write made.
+func newOutbox(l batching.Limits, deliver func(*batching.Batch)) *batching.CommandOutbox {
+	return batching.New(batching.Config{
+		Limits: l, Validate: func(*fsmpb.Command) error { return nil }, Classify: flowOfWrite, Deliver: deliver,
+	})
+}
+
+// write returns a command of about the given size for a flow such as "requests/ann".
+func write(flow string, bytes int) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: &fsmpb.Chunk{Owner: []byte(flow), Data: make([]byte, bytes)}}}
+}
+
+func flowOfWrite(c *fsmpb.Command) batching.Flow {
+	group, owner, _ := strings.Cut(string(c.GetChunk().GetOwner()), "/")
+	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: owner}}
+}
 
 // A timed-out caller returns promptly.
 func TestOutbox_CallerTimeout(t *testing.T) {
@@ -21,7 +38,7 @@ func TestOutbox_CallerTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// BatchesInFlight is 0, so no command leaves.
 		limits := batching.Limits{QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20}
-		o := batching.New(limits, acceptAll, func(*batching.Batch) {})
+		o := newOutbox(limits, func(*batching.Batch) {})
 		for _, limit := range []time.Duration{0, 60 * time.Millisecond, time.Second} {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			began := time.Now()
@@ -34,14 +51,14 @@ func TestOutbox_CallerTimeout(t *testing.T) {
 	})
 }
 
-// Commands are sent at once, each in its own batch, until the limit. The rest share the next batch.
+// Commands are sent at once, each in its own batch, until their group's limit. The rest share the next batch.
 func TestOutbox_BatchesOnlyAtLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		sizes, commit := make(chan int, 10), make(chan struct{})
-		o := batching.New(batching.Limits{
-			QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20, BatchesInFlight: 3,
-		}, acceptAll, func(b *batching.Batch) {
+		o := newOutbox(batching.Limits{
+			QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20, BatchesInFlight: 6,
+		}, func(b *batching.Batch) {
 			commands := b.MarkSent()
 			sizes <- len(commands)
 			<-commit
@@ -67,10 +84,13 @@ func TestOutbox_RejectsInvalidCommand(t *testing.T) {
 	limits := batching.Limits{
 		QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20, BatchesInFlight: 1,
 	}
-	o := batching.New(limits, func(*fsmpb.Command) error { return invalid }, func(b *batching.Batch) {
-		t.Error("the command was delivered")
-		commands := b.MarkSent()
-		commands.Complete(1, make([]*fsmpb.Result, len(commands)))
+	o := batching.New(batching.Config{
+		Limits: limits, Validate: func(*fsmpb.Command) error { return invalid }, Classify: flowOfWrite,
+		Deliver: func(b *batching.Batch) {
+			t.Error("the command was delivered")
+			commands := b.MarkSent()
+			commands.Complete(1, make([]*fsmpb.Result, len(commands)))
+		},
 	})
 	if _, _, err := o.Submit(t.Context(), &fsmpb.Command{}); !errors.Is(err, invalid) {
 		t.Errorf("got %v, want %v", err, invalid)

@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 	"github.com/hydrastore/hydrastore/session"
@@ -73,6 +74,10 @@ func (k *authenticatedApp) reportTransactionIncidents(t contract.Transaction, ou
 	}
 	if out.HiddenPattern {
 		k.Report(session.IncidentHiddenPattern, name)
+	}
+	if errors.Is(out.Err, fairqueue.ErrShed) {
+		k.Report(session.IncidentOverloaded, name)
+		k.service.core.CountShed(k.owner())
 	}
 	if err, ok := errors.AsType[keyspace.Error](out.Err); ok {
 		k.reportErrorIncident(string(err), name)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/core"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Config configures a Service. All fields are required.
@@ -51,7 +51,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		scriptQueues: scriptQueues{
-			slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*perAppKeyScriptQueues{},
+			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},
 	}
 }

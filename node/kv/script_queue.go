@@ -9,83 +9,95 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Limits on how many Lua scripts run concurrently on a node. Each may use up to maxScriptBytes.
-const (
-	maxRunningScripts = 3
-	maxRunningPerKey  = 2 // per application key, so that a slot stays free for other keys
-)
+// maxRunningScripts limits how many Lua scripts run concurrently on a node. Each may use up to maxScriptBytes. One
+// application gets two of the slots.
+const maxRunningScripts = 3
 
 // maxDraftTime limits how long further scripts are added to one uncommitted batch (fsm.SpeculativeTx), so that the
 // batch commits before its key reservation expires.
 const maxDraftTime = 20 * time.Millisecond
 
+// scriptCallCost is the cost of a call in a script queue. All calls count alike, so the value is arbitrary.
+const scriptCallCost = time.Millisecond
+
 // scriptQueues groups a node's Lua scripts by their first Redis key. The scripts of one queue run in turn on one
 // uncommitted view of the data (fsm.SpeculativeTx) and share a log command, so they do not conflict with each other.
 type scriptQueues struct {
-	slots chan struct{}
+	slots *fairqueue.Semaphore // by application
 
-	mu    sync.Mutex
-	byKey map[session.KeyHash]*perAppKeyScriptQueues
+	mu     sync.Mutex
+	byName map[scriptQueueName]*scriptQueue // a queue exists while its goroutine runs
 }
 
-// perAppKeyScriptQueues holds the script queues of one application key. A queue exists while its goroutine runs.
-type perAppKeyScriptQueues struct {
-	slots   chan struct{}
-	waiting map[string][]*scriptJob
+// scriptQueueName identifies a script queue.
+type scriptQueueName struct {
+	applicationKey session.KeyHash
+	firstKey       string
+}
+
+// scriptQueue holds the unfinished calls for one key. It has a single flow.
+type scriptQueue = fairqueue.Queue[struct{}, *scriptCall]
+
+// scriptCall is one call of runScripts. Until done is closed, its fields belong to the queue's goroutine.
+type scriptCall struct {
+	pending  []*scriptJob
+	outcomes []fsm.TxOutcome
+	done     chan struct{}
 }
 
 // scriptJob is a transaction with scripts.
 type scriptJob struct {
-	ctx      context.Context
-	encoder  commandEncoder
-	tx       contract.Transaction
-	draft    scriptExecution    // the latest
-	outcome  chan fsm.TxOutcome // closed without a value if the job is deferred to the next runScripts call
-	progress *bool              // shared by the jobs of a pipeline; true once any of them has finished
+	ctx     context.Context
+	call    *scriptCall
+	encoder commandEncoder
+	tx      contract.Transaction
+	draft   scriptExecution // the latest
 }
+
+func errTooManyScripts() error { return fairqueue.ErrOverloaded("scripts") }
 
 // runScripts executes one or more leading transactions of a pipeline and returns their outcomes. The first transaction
 // must contain a Lua script.
 func (k *authenticatedApp) runScripts(
 	ctx context.Context, e commandEncoder, pipeline []contract.Transaction,
-) (outcomes []fsm.TxOutcome) {
-	var jobs []*scriptJob
-	progress := new(bool)
+) []fsm.TxOutcome {
+	call := &scriptCall{done: make(chan struct{})}
 	for _, t := range pipeline[:min(len(pipeline), maxBatchTransactions)] {
 		if !hasScript(t) {
 			break
 		}
-		jobs = append(jobs, &scriptJob{ctx: ctx, encoder: e, tx: t, outcome: make(chan fsm.TxOutcome, 1), progress: progress})
+		call.pending = append(call.pending, &scriptJob{ctx: ctx, call: call, encoder: e, tx: t})
 	}
-	k.enqueueScripts(scriptQueueName(pipeline[0]), jobs)
-	for _, job := range jobs {
-		if out, ok := <-job.outcome; ok {
-			outcomes = append(outcomes, out)
-		}
+	if !k.enqueueScripts(ctx, scriptQueueName{k.hash, firstScriptKey(pipeline[0])}, call) {
+		return failedOutcomes(errTooManyScripts(), 1)
 	}
-	return outcomes
+	<-call.done
+	return call.outcomes
 }
 
-func (k *authenticatedApp) enqueueScripts(name string, jobs []*scriptJob) {
-	all := &k.service.scriptQueues
+// enqueueScripts returns false if the call cannot expect its turn in time.
+func (k *authenticatedApp) enqueueScripts(ctx context.Context, name scriptQueueName, call *scriptCall) bool {
+	all, flow := &k.service.scriptQueues, []struct{}{{}}
 	all.mu.Lock()
-	queues := all.byKey[k.hash]
-	if queues == nil {
-		queues = &perAppKeyScriptQueues{slots: make(chan struct{}, maxRunningPerKey), waiting: map[string][]*scriptJob{}}
-		all.byKey[k.hash] = queues
+	defer all.mu.Unlock()
+	queue := all.byName[name]
+	if queue == nil {
+		queue = &scriptQueue{}
+		all.byName[name] = queue
+		go k.drainScriptQueue(name)
 	}
-	waiting, running := queues.waiting[name]
-	queues.waiting[name] = append(waiting, jobs...)
-	if !running {
-		go k.drainScriptQueue(queues, name)
+	if !queue.Admits(ctx, flow, scriptCallCost) {
+		return false
 	}
-	all.mu.Unlock()
+	queue.Push(flow, scriptCallCost, call)
+	return true
 }
 
-func scriptQueueName(t contract.Transaction) string {
+func firstScriptKey(t contract.Transaction) string {
 	if args := t.Commands[slices.IndexFunc(t.Commands, isScriptCommand)].Args; len(args) > 2 && args[1] != "0" {
 		return args[2]
 	}
@@ -93,49 +105,64 @@ func scriptQueueName(t contract.Transaction) string {
 }
 
 // drainScriptQueue runs the jobs of a queue until it is empty.
-func (k *authenticatedApp) drainScriptQueue(queues *perAppKeyScriptQueues, name string) {
+func (k *authenticatedApp) drainScriptQueue(name scriptQueueName) {
 	all := &k.service.scriptQueues
-	var jobs []*scriptJob
-	for ticket := uint64(0); ; {
-		all.mu.Lock()
-		jobs = append(jobs, queues.waiting[name]...)
-		queues.waiting[name] = nil
-		if len(jobs) == 0 {
-			delete(queues.waiting, name)
-			if len(queues.waiting) == 0 {
-				delete(all.byKey, k.hash)
-			}
-			all.mu.Unlock()
-			return
-		}
-		all.mu.Unlock()
+	var ticket uint64
+	for jobs := all.leadingJobs(name); len(jobs) > 0; jobs = all.leadingJobs(name) {
 		var outcomes []fsm.TxOutcome
-		outcomes, ticket = k.executeAndCommitScriptJobs(jobs, queues.slots, ticket)
+		outcomes, ticket = k.executeAndCommitScriptJobs(jobs, ticket)
 		for i, out := range outcomes {
-			if out.Err == nil && !out.Aborted {
-				out.Replies = jobs[i].draft.replies
-			}
-			*jobs[i].progress = true
-			jobs[i].outcome <- out
+			jobs[i].finish(out)
 		}
 		lastFailed := len(outcomes) > 0 && outcomes[len(outcomes)-1].Err != nil
-		// Once a pipeline has results, defer its remaining jobs to the next call, which bounds the memory held by results.
-		// Keep them if keys are reserved for a retry (ticket != 0).
-		jobs = slices.DeleteFunc(slices.Delete(jobs, 0, len(outcomes)), func(job *scriptJob) bool {
-			leave := *job.progress && (ticket == 0 || lastFailed)
-			if leave {
-				close(job.outcome)
-			}
-			return leave
-		})
+		retriesUnderTicket := ticket != 0 && !lastFailed
+		all.returnCalls(name, retriesUnderTicket)
+	}
+}
+
+// finish records the outcome of a job, which must be the first pending one of its call.
+func (job *scriptJob) finish(out fsm.TxOutcome) {
+	if out.Err == nil && !out.Aborted {
+		out.Replies = job.draft.replies
+	}
+	job.call.outcomes = append(job.call.outcomes, out)
+	job.call.pending = job.call.pending[1:]
+}
+
+// leadingJobs returns the jobs for the next batch. If there are none, it deletes the queue.
+func (q *scriptQueues) leadingJobs(name scriptQueueName) (jobs []*scriptJob) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for call := range q.byName[name].Values() {
+		jobs = append(jobs, call.pending...)
+		if len(jobs) >= maxBatchTransactions {
+			return jobs[:maxBatchTransactions]
+		}
+	}
+	if len(jobs) == 0 {
+		delete(q.byName, name)
+	}
+	return jobs
+}
+
+// returnCalls ends the calls that have outcomes. Their pending jobs are left to the client's next call, which bounds the
+// memory held by results. If keys are reserved for a retry of those jobs, their call stays.
+func (q *scriptQueues) returnCalls(name scriptQueueName, retriesUnderTicket bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	queue := q.byName[name]
+	for next := queue.Next(); next != nil && len(next.Value.outcomes) > 0; next = queue.Next() {
+		if retriesUnderTicket && len(next.Value.pending) > 0 {
+			return
+		}
+		queue.Serve(next)
+		close(next.Value.done)
 	}
 }
 
 // executeAndCommitScriptJobs runs the scripts of the leading jobs and tries to commit their writes. It returns the
 // outcomes of the jobs that finished, which may be none.
-func (k *authenticatedApp) executeAndCommitScriptJobs(
-	jobs []*scriptJob, slots chan struct{}, ticket uint64,
-) ([]fsm.TxOutcome, uint64) {
+func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket uint64) ([]fsm.TxOutcome, uint64) {
 	if err := jobs[0].draft.err; err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
@@ -143,21 +170,22 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
-	release, ok := acquireSemaphores(jobs[0].ctx, slots, k.service.scriptQueues.slots)
-	defer release()
-	if !ok {
-		return failedOutcomes(errScriptQueueTimeout(), 1), ticket
+	release, err := k.service.scriptQueues.slots.Acquire(jobs[0].ctx, k.name)
+	if err != nil {
+		return failedOutcomes(err, 1), ticket
 	}
+	defer release()
 	batch, bytes := k.executeScriptsSpeculatively(jobs, nowMS)
 	if len(batch) == 0 {
 		return nil, ticket
 	}
-	if bytes <= 2*maxBatchBytes { // a larger batch holds its semaphore slots until committed, to bound memory
+	if bytes <= 2*maxBatchBytes { // a larger batch holds its slot until committed, to bound memory
 		release()
 	}
 	var outcomes []fsm.TxOutcome
 	if ticket == 0 {
-		if outcomes, ok = k.runLocally(batch, nowMS); ok {
+		var done bool
+		if outcomes, done = k.runLocally(batch, nowMS); done {
 			return outcomes, 0
 		}
 	}
@@ -168,23 +196,11 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(
 	return append(outcomes, more...), ticket
 }
 
-// acquireSemaphores acquires one slot of each semaphore. The caller must call release even if ok is false; calling it
-// twice is safe.
-func acquireSemaphores(ctx context.Context, semaphores ...chan struct{}) (release func(), ok bool) {
-	held := 0
-	release = func() {
-		for ; held > 0; held-- {
-			<-semaphores[held-1]
-		}
-	}
-	for held < len(semaphores) && ctx.Err() == nil {
-		select {
-		case semaphores[held] <- struct{}{}:
-			held++
-		case <-ctx.Done():
-		}
-	}
-	return release, held == len(semaphores)
+// isTooLateToStart reports whether less than a fifth of a request's time is left, which by default is one script's
+// limit. A script that started now could fail with that limit although it is short.
+func (s *Service) isTooLateToStart(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return limited && time.Until(deadline) < s.config.RequestTimeout/5
 }
 
 // executeScriptsSpeculatively runs the jobs' scripts on one draft and returns the transactions to commit and their
@@ -194,7 +210,11 @@ func (k *authenticatedApp) executeScriptsSpeculatively(
 ) (batch []*fsmpb.Transaction, bytes int) {
 	draft := k.service.fsm.NewSpeculativeTx(k.fsmKeyspaceAccess(nowMS))
 	start := time.Now()
-	for _, job := range jobs[:min(len(jobs), maxBatchTransactions)] {
+	for _, job := range jobs {
+		if k.service.isTooLateToStart(job.ctx) {
+			job.draft = scriptExecution{err: errTooManyScripts()}
+			break
+		}
 		job.draft = scriptExecution{commandEncoder: job.encoder, draft: draft, clock: &k.service.scriptClock}
 		tx := job.draft.executeSpeculatively(job.ctx, job.tx)
 		if job.draft.err != nil {

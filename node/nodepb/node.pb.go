@@ -84,6 +84,8 @@ type SubmitRequest struct {
 	OldestPending uint64                 `protobuf:"varint,4,opt,name=oldest_pending,json=oldestPending,proto3" json:"oldest_pending,omitempty"` // the origin's lowest unfinished sequence number; the leader may prune lower ones
 	Commands      uint32                 `protobuf:"varint,5,opt,name=commands,proto3" json:"commands,omitempty"`                                // number of commands in the batch
 	Batch         []byte                 `protobuf:"bytes,6,opt,name=batch,proto3" json:"batch,omitempty"`                                       // an encoded fsm Batch, copied into the log entry unchanged
+	Group         string                 `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                                       // the group of flows whose share of the leader's queue the batch uses
+	WorkNs        int64                  `protobuf:"varint,8,opt,name=work_ns,json=workNs,proto3" json:"work_ns,omitempty"`                      // the declared work of its commands
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,20 @@ func (x *SubmitRequest) GetBatch() []byte {
 		return x.Batch
 	}
 	return nil
+}
+
+func (x *SubmitRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *SubmitRequest) GetWorkNs() int64 {
+	if x != nil {
+		return x.WorkNs
+	}
+	return 0
 }
 
 // SubmitResponse reports the outcome of a batch.
@@ -761,14 +777,16 @@ var File_nodepb_node_proto protoreflect.FileDescriptor
 
 const file_nodepb_node_proto_rawDesc = "" +
 	"\n" +
-	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\xb8\x01\n" +
+	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\xe7\x01\n" +
 	"\rSubmitRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12%\n" +
 	"\x0eoldest_pending\x18\x04 \x01(\x04R\roldestPending\x12\x1a\n" +
 	"\bcommands\x18\x05 \x01(\rR\bcommands\x12\x14\n" +
-	"\x05batch\x18\x06 \x01(\fR\x05batch\"\xea\x01\n" +
+	"\x05batch\x18\x06 \x01(\fR\x05batch\x12\x14\n" +
+	"\x05group\x18\a \x01(\tR\x05group\x12\x17\n" +
+	"\awork_ns\x18\b \x01(\x03R\x06workNs\"\xea\x01\n" +
 	"\x0eSubmitResponse\x12D\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2*.hydrastore.node.v1.SubmitResponse.OutcomeR\aoutcome\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +

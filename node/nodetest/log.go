@@ -30,6 +30,7 @@ type Log struct {
 	age       time.Duration
 	nowMS     atomic.Int64
 	delayMS   atomic.Int64 // added to the time of each entry
+	commitNS  atomic.Int64 // see SetCommitTime
 	applied   atomic.Uint64
 	losses    atomic.Int64  // how often the log has lost entries
 	remaining atomic.Int64  // commands that still succeed
@@ -58,9 +59,14 @@ func newLog(o Options, applied func(*fsm.ApplyResult), before *Log) *Log {
 	}
 	l.members = append([]session.Member{self}, o.Others...)
 	l.remaining.Store(1 << 62)
-	l.outbox = batching.New(batching.Limits{
-		QueueCommands: 1 << 10, QueueBytes: 1 << 24, BatchCommands: 1, BatchBytes: 1 << 20, BatchesInFlight: 1,
-	}, func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) }, l.deliver)
+	l.outbox = batching.New(batching.Config{
+		Limits: batching.Limits{
+			QueueCommands: 1 << 10, QueueBytes: 1 << 24, BatchCommands: 1, BatchBytes: 1 << 20, BatchesInFlight: 1,
+		},
+		Validate: func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) },
+		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, l.machine) },
+		Deliver:  l.deliver,
+	})
 	if before == nil {
 		l.machine = fsm.New(fsm.Options{Events: true, Self: func() string { return nodeID }})
 		l.nowMS.Store(Start().UnixMilli())
@@ -82,6 +88,7 @@ func (l *Log) deliver(b *batching.Batch) {
 		commands.Fail(contract.ErrOutcomeUnknown())
 		return
 	}
+	time.Sleep(time.Duration(l.commitNS.Load()))
 	batch := batching.AppendEncodedBatch(nil, nodeID, 1, 1, commands.Encoded())
 	l.entry.Lock()
 	defer l.entry.Unlock()
@@ -143,6 +150,9 @@ func (l *Log) Stall(d time.Duration) { l.nowMS.Add(d.Milliseconds()) }
 // Delay stamps entries d later than their commands, as during a leader change.
 func (l *Log) Delay(d time.Duration) { l.delayMS.Store(d.Milliseconds()) }
 
+// SetCommitTime makes each command take d, which limits the log's capacity. It is meant for testing/synctest.
+func (l *Log) SetCommitTime(d time.Duration) { l.commitNS.Store(int64(d)) }
+
 // LoseCommands lets the next allowed commands succeed. Later ones block until release is called, and then fail with
 // CodeOutcomeUnknown.
 func (l *Log) LoseCommands(allowed int) (release func()) {
@@ -164,6 +174,9 @@ func (l *Log) Waiting() (sent, queued int) {
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	return l.outbox.Submit(ctx, c)
 }
+
+// Admit implements wiring.Log.
+func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbox.Admit(ctx, f) }
 
 // RunAtBarrier implements wiring.Log.
 func (l *Log) RunAtBarrier(_ context.Context, f func()) error {

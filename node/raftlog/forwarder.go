@@ -37,11 +37,12 @@ func (f *batchForwarder) deliver(b *batching.Batch) {
 		if lead.NodeID != "" {
 			if a := f.tracker.begin(b, lead.Epoch); a != nil {
 				if f.attemptDelivery(a, lead) == outcomeCompleted {
+					noteLeaderChange(b, changed)
 					return
 				}
-				b.Requeue()
 			}
 		}
+		b.Requeue()
 		if !b.HasWaiters() {
 			return
 		}
@@ -54,6 +55,15 @@ func (f *batchForwarder) deliver(b *batching.Batch) {
 			b.Fail(contract.ErrStopping())
 			return
 		}
+	}
+}
+
+// noteLeaderChange marks a batch that a later leader has committed.
+func noteLeaderChange(b *batching.Batch, changed <-chan struct{}) {
+	select {
+	case <-changed:
+		b.MarkInterrupted()
+	default:
 	}
 }
 
@@ -176,5 +186,6 @@ func (f *batchForwarder) buildRequest(a *batchSubmitAttempt) *nodepb.SubmitReque
 	return &nodepb.SubmitRequest{
 		Epoch: a.epoch, Incarnation: incarnation, Number: a.number, Commands: uint32(len(a.commands)),
 		Batch: batching.AppendEncodedBatch(nil, self, incarnation, a.number, a.commands.Encoded()),
+		Group: a.group, WorkNs: int64(a.commands.Work()),
 	}
 }

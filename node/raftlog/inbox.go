@@ -2,8 +2,11 @@ package raftlog
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
@@ -12,7 +15,7 @@ type batchSubmission struct {
 	origin      string
 	incarnation uint64
 	number      uint64
-	commands    int
+	load        batching.Load
 	encoded     []byte
 
 	done    chan struct{} // closed when the fields below are set
@@ -54,7 +57,7 @@ type leaderInbox struct {
 	mu      sync.Mutex
 	epoch   uint64 // current, or the last one while closed
 	closed  bool
-	queue   []*batchSubmission
+	queue   fairqueue.Queue[string, *batchSubmission] // by group of flows
 	origins map[string]*originDedupState
 	ready   chan struct{} // capacity 1: signals new batches
 }
@@ -85,22 +88,22 @@ func (in *leaderInbox) closeEpoch() {
 }
 
 func (in *leaderInbox) rejectQueueLocked() {
-	for _, i := range in.queue {
-		rejectSubmission(i)
+	for next := in.queue.Next(); next != nil; next = in.queue.Next() {
+		in.queue.Remove(next)
+		rejectSubmission(next.Value)
 	}
-	in.queue = nil
 }
 
 // submit queues a batch, or returns the earlier submission with the same number.
 func (in *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
 	fresh := &batchSubmission{
-		origin: from, incarnation: r.Incarnation, number: r.Number, commands: int(r.Commands), encoded: r.Batch,
-		done: make(chan struct{}),
+		origin: from, incarnation: r.Incarnation, number: r.Number, encoded: r.Batch, done: make(chan struct{}),
+		load: batching.Load{Commands: int(r.Commands), Bytes: len(r.Batch), Work: time.Duration(r.WorkNs)},
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	// A rejection means only that this request did not append the batch. A retry may be accepted.
-	if in.closed || r.Epoch != in.epoch || len(in.queue) >= in.limits.InboxBatches {
+	if in.closed || r.Epoch != in.epoch || in.queue.Len() >= in.limits.InboxBatches {
 		return rejectSubmission(fresh)
 	}
 	o := in.origins[from]
@@ -123,7 +126,7 @@ func (in *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmis
 		return rejectSubmission(fresh)
 	}
 	o.items[r.Number] = fresh
-	in.queue = append(in.queue, fresh)
+	in.queue.Push([]string{r.Group}, fresh.load.Cost(), fresh)
 	select {
 	case in.ready <- struct{}{}:
 	default:
@@ -156,25 +159,19 @@ func (in *leaderInbox) receivedBatchesOfEpoch(epoch uint64) bool {
 	return in.epoch == epoch
 }
 
-// takeBatchesForNextEntry removes and returns as many batches from the front of the queue as fit into one log entry.
+// takeBatchesForNextEntry removes and returns as many batches as fit into one log entry, in fair order. The queue needs
+// no admission: each node limits the batches that it has in flight.
 func (in *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	var n, commands, bytes int
-	for n < len(in.queue) {
-		i := in.queue[n]
-		if n > 0 && (commands+i.commands > in.limits.BatchCommands || bytes+len(i.encoded) > in.limits.BatchBytes) {
+	var load batching.Load
+	for next := in.queue.Next(); next != nil; next = in.queue.Next() {
+		load = load.Add(next.Value.load)
+		if len(items) > 0 && !in.limits.FitsBatch(load) {
 			break
 		}
-		n++
-		commands += i.commands
-		bytes += len(i.encoded)
-	}
-	items = append(items, in.queue[:n]...)
-	clear(in.queue[:n])
-	in.queue = in.queue[n:]
-	if len(in.queue) == 0 {
-		in.queue = nil
+		in.queue.Serve(next)
+		items = append(items, next.Value)
 	}
 	return items
 }

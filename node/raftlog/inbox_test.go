@@ -3,6 +3,7 @@ package raftlog_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -173,6 +174,22 @@ func TestInbox_ReopenKeepsNumbers(t *testing.T) {
 	b.Open(5)
 	if again := b.Submit("a", request(5, 1, 1, 1)); again != first {
 		t.Error("the number is taken as a second batch")
+	}
+}
+
+// A batch of another group passes the backlog, and an entry holds only as much declared work as its limit.
+func TestInbox_TakesGroupsInFairOrder(t *testing.T) {
+	t.Parallel()
+	b := raftlog.NewInbox(limits())
+	b.Open(5)
+	for i := range uint64(5) {
+		heavy := request(5, 1, i+1, 1)
+		heavy.Group, heavy.WorkNs = "flood", int64(8*time.Millisecond)
+		b.Submit("a", heavy)
+	}
+	other := b.Submit("b", request(5, 1, 1, 1))
+	if entry := b.Take(); len(entry) != 2 || entry[0] != other {
+		t.Errorf("the entry has %d batches, want the other group's and then one of the backlog", len(entry))
 	}
 }
 

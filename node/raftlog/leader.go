@@ -119,7 +119,7 @@ func (l *leader) commitEntry(ctx context.Context, epoch uint64, items []*batchSu
 	for i, it := range items {
 		batches[i] = it.encoded
 		it.encoded = nil // the entry holds the data; the submission stays for deduplication
-		commands += it.commands
+		commands += it.load.Commands
 	}
 	proposal, ok := l.proposeWithLeaderTime(epoch, batches)
 	if !ok {

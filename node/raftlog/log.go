@@ -84,8 +84,12 @@ func New(c Config) *Log {
 		peers:    newPeerTracker(),
 		liveness: &memberLivenessCounts{clock: c.Clock},
 	}
-	validate := func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) } // Open sets the machine
-	l.outbox = batching.New(c.Limits.Limits, validate, (&batchForwarder{log: l, tracker: l.tracker}).deliver)
+	l.outbox = batching.New(batching.Config{
+		Limits:   c.Limits.Limits,
+		Validate: func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) }, // Open sets the machine
+		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, l.machine) },
+		Deliver:  (&batchForwarder{log: l, tracker: l.tracker}).deliver,
+	})
 	l.reads = newReadGate(l)
 	l.leader = newLeader(l)
 	return l
@@ -147,6 +151,9 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	}
 	return result, index, err
 }
+
+// Admit returns CodeOverloaded if a write of the flow would be rejected now.
+func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbox.Admit(ctx, f) }
 
 // ConfirmRead waits until this node has applied every write acknowledged before the call, and returns that index and
 // leader time. Errors: CodeNoQuorum, CodeOverloaded, CodeUnavailable.

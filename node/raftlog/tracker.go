@@ -13,6 +13,7 @@ import (
 type batchSubmitAttempt struct {
 	number   uint64
 	epoch    uint64
+	group    string // see batching.Batch.Group
 	commands batching.Commands
 
 	unverifiable bool                // a snapshot skipped log entries that may have held this batch
@@ -57,7 +58,9 @@ func (t *batchAttemptTracker) begin(b *batching.Batch, epoch uint64) *batchSubmi
 		return nil
 	}
 	t.lastNumber++
-	a := &batchSubmitAttempt{number: t.lastNumber, epoch: epoch, commands: commands, decided: make(chan struct{})}
+	a := &batchSubmitAttempt{
+		number: t.lastNumber, epoch: epoch, group: b.Group(), commands: commands, decided: make(chan struct{}),
+	}
 	t.waiting[a.number] = a
 	return a
 }

@@ -17,8 +17,12 @@ func oneCommand(t *testing.T) (b *batching.Batch, response func() (uint64, error
 		err   error
 	}
 	batches, reports, over := make(chan *batching.Batch, 1), make(chan report, 1), make(chan struct{})
-	acceptAll := func(*fsmpb.Command) error { return nil }
-	outbox := batching.New(limits().Limits, acceptAll, func(b *batching.Batch) { batches <- b; <-over })
+	outbox := batching.New(batching.Config{
+		Limits:   limits().Limits,
+		Validate: func(*fsmpb.Command) error { return nil },
+		Classify: func(*fsmpb.Command) batching.Flow { return batching.Flow{} },
+		Deliver:  func(b *batching.Batch) { batches <- b; <-over },
+	})
 	t.Cleanup(func() { close(over) })
 	go func() {
 		_, index, err := outbox.Submit(t.Context(), &fsmpb.Command{})

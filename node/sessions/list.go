@@ -18,7 +18,6 @@ type ListService struct {
 	core       *core.Core
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
-	queries    *core.QueryLimiter
 	owner      string
 }
 
@@ -63,7 +62,7 @@ func (s *ListService) list(
 		return session.SessionList{}, err
 	}
 	if f.UserPrefix != "" || !withAnonymous {
-		free, err := s.queries.Acquire(ctx)
+		free, err := s.core.AcquireQuerySlot(ctx, c)
 		if err != nil {
 			return session.SessionList{}, err
 		}

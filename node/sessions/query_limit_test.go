@@ -22,7 +22,8 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 			return session.HistoryPage{}, nil
 		},
 	})
-	operator, slots := contract.Call{Operator: true}, max(1, runtime.GOMAXPROCS(0)/2)
+	operator := contract.Call{Operator: true}
+	slots := (max(1, runtime.GOMAXPROCS(0)/2) + 1) / 2 // one caller gets half of the node's
 	results := make(chan error, slots)
 	for range slots {
 		go func() {
@@ -34,7 +35,7 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err := s.ListSessions(short, operator, session.Filter{UserPrefix: "a"}, session.PageRequest{})
-	if session.CodeOf(err) != session.CodeUnavailable {
+	if session.CodeOf(err) != session.CodeOverloaded {
 		t.Errorf("one search more: got %v", err)
 	}
 	if _, err := s.ListSessions(t.Context(), operator, session.Filter{User: "ada"}, session.PageRequest{}); err != nil {

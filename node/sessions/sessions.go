@@ -27,7 +27,6 @@ type Config struct {
 	Keys       *access.Keys
 	Passwords  *authn.Passwords
 	Throttle   *authn.Throttle
-	Queries    *core.QueryLimiter
 
 	Attributes          contract.AttributeLimits // per session, and per user's preferences
 	LocalAttributeBytes int                      // memory limit for node-local attributes
@@ -92,7 +91,7 @@ func New(c Config) *Sessions {
 			core: c.Core, fsm: c.FSM, sealing: c.Sealing, responses: responses, deviceCookie: c.DeviceCookie, random: c.Random,
 			logger: c.Logger,
 		},
-		ListService: &ListService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, queries: c.Queries, owner: c.Owner},
+		ListService: &ListService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, owner: c.Owner},
 		RevocationService: &RevocationService{
 			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, keys: c.Keys, owner: c.Owner,
 		},

@@ -151,7 +151,10 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	}
 	l.fresh.Store(-1)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.outbox = batching.New(c.Limits, m.ValidateCommand, l.deliverBatch)
+	l.outbox = batching.New(batching.Config{
+		Limits: c.Limits, Validate: m.ValidateCommand, Deliver: l.deliverBatch,
+		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, m) },
+	})
 	l.rounds = batching.NewQueryCoalescer(batching.CoalescerConfig[uint64]{
 		MaxWaiting: c.WaitingReads, MaxInFlight: 1, Query: l.catchUpForLinearizableReads,
 	})
@@ -186,6 +189,9 @@ func (l *Log) Close(ctx context.Context) error {
 	defer l.applying.Unlock()
 	return nil
 }
+
+// Admit returns CodeOverloaded if a write of the flow would be rejected now.
+func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbox.Admit(ctx, f) }
 
 // Submit appends a command and waits for its result and the index of its entry. Errors: see batching.CommandOutbox,
 // with CodeUnavailable instead of CodeNoQuorum. CodeOverloaded also means that the store is full.

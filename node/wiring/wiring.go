@@ -101,9 +101,8 @@ type Services struct {
 func New(c Config) *Services {
 	base := core.New(core.Config{
 		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, CommandBytes: c.CommandBytes,
-		PendingTouches: c.PendingTouches, TouchInterval: c.TouchInterval,
+		PendingTouches: c.PendingTouches, TouchInterval: c.TouchInterval, Logger: c.Logger,
 	}, c.FSM, c.Log)
-	queries := core.NewQueryLimiter()
 	authentication := authn.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,
 		Hasher: c.Hasher, Authenticators: c.Authenticators, Limits: c.Throttle, ReportFailures: c.ReportFailures,
@@ -120,7 +119,7 @@ func New(c Config) *Services {
 	s.Challenges = authn.NewChallenges(authentication)
 	s.Sessions = sessions.New(sessions.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,
-		Authorizer: authorizer, Keys: keys, Passwords: passwords, Throttle: throttle, Queries: queries,
+		Authorizer: authorizer, Keys: keys, Passwords: passwords, Throttle: throttle,
 		Attributes: c.Attributes, LocalAttributeBytes: c.LocalAttributeBytes, PlainCredentials: c.PlainCredentials,
 		DeviceCookie: cmp.Or(c.DeviceCookie, contract.DefaultDeviceCookie), Owner: c.Owner, NodeID: c.Cluster.NodeID,
 		Monotonic: c.Monotonic, Random: c.Random, Logger: c.Logger,
@@ -128,7 +127,7 @@ func New(c Config) *Services {
 	s.Accounts = accounts.New(accounts.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,
 		Authorizer: authorizer, Passwords: passwords, Throttle: throttle,
-		SecondFactors: authn.NewSecondFactors(authentication), Hasher: c.Hasher, Queries: queries,
+		SecondFactors: authn.NewSecondFactors(authentication), Hasher: c.Hasher,
 		Owner: c.Owner, Random: c.Random, Logger: c.Logger,
 	})
 	s.ApplicationService = apps.New(apps.Config{
@@ -137,7 +136,7 @@ func New(c Config) *Services {
 	})
 	s.Admin = admin.New(admin.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Cluster: c.Cluster, Sealing: c.Sealing,
-		Authorizer: authorizer, Hasher: c.Hasher, Queries: queries,
+		Authorizer: authorizer, Hasher: c.Hasher,
 		Users: s.Accounts, Applications: s.ApplicationService, Sessions: s.Sessions, History: c.History,
 		Policies: c.Policies, AdminPassword: c.AdminPassword, Socket: c.Socket, HasDirectory: len(c.Authenticators) > 0,
 		Owner: c.Owner, RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, Monotonic: c.Monotonic, Logger: c.Logger,

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,10 +30,25 @@ func clusterTable(s session.ClusterStatus) *table {
 	if s.MemoryBudgetBytes > 0 {
 		t.footer += "\nmemory budget: " + formatMemoryUsage(s.MemoryBytes, s.MemoryBudgetBytes) + " used"
 	}
+	for _, shed := range s.Shed {
+		t.footer += "\n" + shedSummary(shed)
+	}
 	if state := migrationSummary(s); state != "" {
 		t.footer += "\n" + state
 	}
 	return t
+}
+
+func shedSummary(s session.ShedRequests) string {
+	owner := "clients without a key"
+	switch {
+	case s.Application != "":
+		owner = "application " + s.Application
+	case s.User != "":
+		owner = "user " + s.User
+	}
+	return fmt.Sprintf("OVERLOAD: this node rejected %d requests of %s, the last at %s", s.Count, owner,
+		formatTime(s.LastAt))
 }
 
 // migrationSummary explains why and since when a migration has stopped the cluster from serving, and how to reopen it.

@@ -4,6 +4,8 @@ package core
 
 import (
 	"context"
+	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // Config configures a Core. All fields are required.
@@ -20,6 +23,7 @@ type Config struct {
 	CommandBytes   int           // size of the largest command that fits into one log entry
 	PendingTouches int           // maximum number of queued touches
 	TouchInterval  time.Duration // how long queued touches wait for their batch, and between attempts
+	Logger         *slog.Logger
 }
 
 // Core reads from a state machine and writes through its log. Its methods are safe for concurrent use.
@@ -28,7 +32,9 @@ type Core struct {
 	fsm    *fsm.Machine
 	log    Log
 
-	largeCommands fairLock
+	largeCommands *fairqueue.Semaphore // one slot
+	querySlots    *fairqueue.Semaphore
+	shed          *shedCounts
 	touches       *touchQueue
 	historyName   atomic.Pointer[historyIDCache]
 	lastToken     atomic.Pointer[indexToken]
@@ -36,11 +42,16 @@ type Core struct {
 
 // New returns a Core for a state machine and the log that it applies.
 func New(c Config, m *fsm.Machine, l Log) *Core {
-	return &Core{config: c, fsm: m, log: l, touches: newTouchQueue()}
+	return &Core{
+		config: c, fsm: m, log: l, touches: newTouchQueue(), largeCommands: fairqueue.NewSemaphore(1, "large writes"),
+		querySlots: newQuerySlots(), shed: newShedCounts(c.Logger),
+	}
 }
 
-// Collectors returns the metrics of touches.
-func (c *Core) Collectors() []prometheus.Collector { return c.touches.metrics }
+// Collectors returns the metrics of touches and shed requests.
+func (c *Core) Collectors() []prometheus.Collector {
+	return slices.Concat(c.touches.metrics, c.shed.metrics)
+}
 
 // WithTimeout bounds a request by the request timeout, and records its arrival time.
 func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -2,11 +2,14 @@ package core
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/node/batching"
 )
 
 // Log is the totally ordered sequence of commands that every server of a cluster applies to its state machine. Its
@@ -16,6 +19,8 @@ type Log interface {
 	// CodeOverloaded, CodeNoQuorum, CodeUnavailable, CodeTooLarge or an error of fsm.Machine.ValidateCommand the command
 	// was definitely not applied; after CodeOutcomeUnknown it may have been.
 	Submit(context.Context, *fsmpb.Command) (r *fsmpb.Result, index uint64, err error)
+	// Admit returns CodeOverloaded if Submit would reject a command of the flow now. It does not block.
+	Admit(context.Context, batching.Flow) error
 	// ConfirmRead waits for a read index: it returns once the state machine has applied everything acknowledged on any
 	// server before the call. It returns that index and the log's time.
 	ConfirmRead(context.Context) (index uint64, timeMS int64, err error)
@@ -55,10 +60,15 @@ func (c *Core) CheckLogAvailable() error {
 // Submit sends a command through the log. If the state machine rejects it, Submit returns that error with the entry's
 // index. The command may have up to fsm.MaxCommandBytes.
 func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	if size := command.SizeVT(); size > c.config.CommandBytes {
-		return c.submitOversizedCommand(ctx, command, size)
+	submit := c.submitUnchunked
+	if command.SizeVT() > c.config.CommandBytes {
+		submit = c.submitOversizedCommand
 	}
-	return c.submitUnchunked(ctx, command)
+	result, index, err := submit(ctx, command)
+	if errors.Is(err, fairqueue.ErrShed) && command.GetTransact() == nil { // package kv counts transactions
+		c.CountShed(batching.FlowOf(command, c.fsm).Owner)
+	}
+	return result, index, err
 }
 
 func (c *Core) submitUnchunked(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {

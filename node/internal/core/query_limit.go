@@ -5,23 +5,21 @@ import (
 	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// QueryLimiter bounds the expensive queries of a node: searches, histories and previews. It leaves half of the
-// processors to checks and logins.
-type QueryLimiter struct{ slots chan struct{} }
-
-// NewQueryLimiter returns a limiter for the current GOMAXPROCS.
-func NewQueryLimiter() *QueryLimiter {
-	return &QueryLimiter{slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+// newQuerySlots leaves half of the processors to checks and logins.
+func newQuerySlots() *fairqueue.Semaphore {
+	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "searches")
 }
 
-// Acquire waits for a slot until ctx is done. On success the caller must call done once.
-func (l *QueryLimiter) Acquire(ctx context.Context) (done func(), err error) {
-	select {
-	case l.slots <- struct{}{}:
-		return func() { <-l.slots }, nil
-	case <-ctx.Done():
-		return nil, contract.AsError("wait for other searches", ctx.Err())
+// AcquireQuerySlot waits until the caller may run an expensive query: a search, a history or a preview. Users share the
+// slots fairly. On success the caller must call release. Errors: CodeOverloaded.
+func (c *Core) AcquireQuerySlot(ctx context.Context, call contract.Call) (release func(), err error) {
+	owner := c.fsm.KeyOwner(call.Key.Hash())
+	release, err = c.querySlots.Acquire(ctx, owner.Name)
+	if err != nil {
+		c.CountShed(owner)
 	}
+	return release, err
 }

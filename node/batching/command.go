@@ -1,0 +1,76 @@
+package batching
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+)
+
+// The stages of a pending command. Only a queued command can be withdrawn as definitely not executed.
+const (
+	stageQueued    int32 = iota // not in any batch that a leader may have received
+	stageSent                   // in a batch that may be in the log
+	stageWithdrawn              // the caller gave up while it was queued
+	stageAbandoned              // the caller gave up after it was sent, with an unknown outcome
+)
+
+// pendingCommand is a submitted command that has not completed.
+type pendingCommand struct {
+	encoded  []byte
+	flow     Flow
+	work     time.Duration
+	arrival  time.Time
+	deadline time.Time // zero = none
+	stage    atomic.Int32
+	done     chan commandResult // capacity 1
+}
+
+// commandResult is the result of a command.
+type commandResult struct {
+	result *fsmpb.Result
+	index  uint64
+	err    error
+}
+
+func (p *pendingCommand) load() Load { return Load{Commands: 1, Bytes: len(p.encoded), Work: p.work} }
+
+// complete delivers the command's outcome. Only the first call has an effect.
+func (p *pendingCommand) complete(o commandResult) {
+	select {
+	case p.done <- o:
+	default:
+	}
+}
+
+// isTooLate reports whether the command has waited for most of its time, and has less than needed left.
+func (p *pendingCommand) isTooLate(now time.Time, needed time.Duration) bool {
+	if p.deadline.IsZero() || needed == 0 {
+		return false
+	}
+	return p.deadline.Sub(now) < min(needed, now.Sub(p.arrival))
+}
+
+// abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.
+const abandonGrace = 50 * time.Millisecond
+
+// resultAfterCancel returns the result for a caller whose context is done. It waits briefly, because an in-flight
+// command may turn out not to have reached the leader, which turns "unknown" into "not executed".
+func (p *pendingCommand) resultAfterCancel() (*fsmpb.Result, uint64, error) {
+	poll := time.NewTicker(abandonGrace / 10)
+	defer poll.Stop()
+	for end := time.Now().Add(abandonGrace); ; {
+		if p.stage.CompareAndSwap(stageQueued, stageWithdrawn) {
+			return nil, 0, contract.ErrNoQuorum()
+		}
+		select {
+		case out := <-p.done:
+			return out.result, out.index, out.err
+		case <-poll.C:
+		}
+		if time.Now().After(end) && p.stage.CompareAndSwap(stageSent, stageAbandoned) {
+			return nil, 0, contract.ErrOutcomeUnknown()
+		}
+	}
+}

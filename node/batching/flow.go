@@ -1,0 +1,113 @@
+package batching
+
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// The groups of flows besides the applications, each of which is a group of its own.
+const (
+	groupRevocations = "revocations" // logouts and revocations, of users and applications alike
+	groupRequests    = "requests"    // all other requests by REST, forward auth, pages and compatibility protocols
+	groupCluster     = "cluster"     // the nodes' own writes, such as queued touches, and those of operators
+)
+
+// Flow names the share of the log that a command uses. Groups have equal shares, and so do the owners within a group.
+type Flow struct {
+	Group string
+	Owner fsm.KeyOwner // zero if the command has no known key, like the first step of a login
+}
+
+func (f Flow) path() []string { return []string{f.Group, f.Owner.Name} }
+
+// ApplicationFlow returns the flow of an application's writes.
+func ApplicationFlow(name string) Flow {
+	return Flow{Group: "application " + name, Owner: fsm.KeyOwner{Name: name, IsApplication: true}}
+}
+
+// FlowOf returns the flow of a command.
+func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
+	key, caller := keyOf(c)
+	var owner fsm.KeyOwner
+	if len(key) == len(session.KeyHash{}) {
+		owner = m.KeyOwner(session.KeyHash(key))
+	}
+	switch {
+	case isRevocation(c):
+		return Flow{Group: groupRevocations, Owner: owner}
+	case caller.GetSystem() || isMaintenance(c):
+		return Flow{Group: groupCluster}
+	case owner.IsApplication:
+		return ApplicationFlow(owner.Name)
+	case key == nil && c.GetCreateSession() != nil:
+		return Flow{Group: groupRequests, Owner: fsm.KeyOwner{Name: c.GetCreateSession().GetUser()}}
+	}
+	return Flow{Group: groupRequests, Owner: owner}
+}
+
+// keyOf returns the hash of the key that a client presented for a command, or nil, and the command's caller, or nil.
+func keyOf(c *fsmpb.Command) (hash []byte, caller *fsmpb.Caller) {
+	m := c.ProtoReflect()
+	field := m.WhichOneof(m.Descriptor().Oneofs().ByName("kind"))
+	if field == nil {
+		return nil, nil
+	}
+	kind := m.Get(field).Message().Interface()
+	if authorized, ok := kind.(interface{ GetCaller() *fsmpb.Caller }); ok {
+		caller = authorized.GetCaller()
+	}
+	if hash = caller.GetKeyHash(); hash != nil {
+		return hash, caller
+	}
+	switch kind := kind.(type) {
+	case *fsmpb.CreateSession: // its key is new
+	case *fsmpb.RedeemSiteCode:
+		hash = kind.GetCodeHash()
+	case *fsmpb.Chunk:
+		hash = kind.GetOwner()
+	case interface{ GetKeyHash() []byte }:
+		hash = kind.GetKeyHash()
+	}
+	return hash, caller
+}
+
+// CallerKeyHash returns the hash of the key that a client presented for a command, or nil.
+func CallerKeyHash(c *fsmpb.Command) []byte {
+	hash, _ := keyOf(c)
+	return hash
+}
+
+// isRevocation reports whether a command only ends sessions, or deletes keys as session libraries do at a logout.
+func isRevocation(c *fsmpb.Command) bool {
+	switch kind := c.Kind.(type) {
+	case *fsmpb.Command_RevokeSession, *fsmpb.Command_RevokeSessions, *fsmpb.Command_RevokeUserSessions,
+		*fsmpb.Command_RevokeIdentity, *fsmpb.Command_DeleteUser:
+		return true
+	case *fsmpb.Command_Transact:
+		transactions := kind.Transact.GetTransactions()
+		return len(transactions) > 0 && !slices.ContainsFunc(transactions, doesMoreThanDelete)
+	}
+	return false
+}
+
+func doesMoreThanDelete(t *fsmpb.Transaction) bool {
+	return slices.ContainsFunc(t.GetOperations(), func(o *fsmpb.Operation) bool { return !IsDeletion(o.GetName()) })
+}
+
+// IsDeletion reports whether a Redis command, in lower case, counts as a revocation.
+func IsDeletion(command string) bool { return command == "del" || command == "unlink" }
+
+// isMaintenance reports whether a node submits the command by itself, regularly.
+func isMaintenance(c *fsmpb.Command) bool {
+	switch kind := c.Kind.(type) {
+	case *fsmpb.Command_Transact:
+		return len(kind.Transact.GetIncidents()) > 0
+	case *fsmpb.Command_NoOp, *fsmpb.Command_TouchBatch, *fsmpb.Command_HoldLease, *fsmpb.Command_ReportMemory,
+		*fsmpb.Command_RevalidateSession, *fsmpb.Command_ReplaceSealed:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,29 @@
+package batching_test
+
+import (
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/batching"
+)
+
+func TestCallerKeyHash_IsKeyThatClientPresented(t *testing.T) {
+	t.Parallel()
+	caller, subject := &fsmpb.Caller{KeyHash: []byte("caller")}, []byte("subject")
+	for _, c := range []struct {
+		command *fsmpb.Command
+		want    string
+	}{
+		{&fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{Caller: caller}}}, "caller"},
+		{&fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{KeyHash: subject}}}, "subject"},
+		{&fsmpb.Command{Kind: &fsmpb.Command_TouchSession{
+			TouchSession: &fsmpb.TouchSession{KeyHash: subject, Caller: caller},
+		}}, "caller"},
+		{&fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{KeyHash: subject}}}, ""},
+		{&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{}}}, ""},
+	} {
+		if got := string(batching.CallerKeyHash(c.command)); got != c.want {
+			t.Errorf("%v: got %q, want %q", c.command, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package batching
+
+import (
+	"context"
+	"time"
+)
+
+// The estimated time for which a write occupies the log, besides its declared work. A full entry of the default limits
+// thus costs 10 ms by each of its three measures.
+const (
+	costPerCommand = 10 * time.Microsecond
+	costPerByte    = 40 * time.Nanosecond
+
+	// maxEntryWork limits the declared work in a batch or an entry, unless it has only one command.
+	maxEntryWork = 10 * time.Millisecond
+)
+
+// Load is the size of a command, a batch or a log entry.
+type Load struct {
+	Commands int
+	Bytes    int           // encoded
+	Work     time.Duration // see WithWork
+}
+
+// Add returns the sum of two loads.
+func (l Load) Add(other Load) Load {
+	return Load{Commands: l.Commands + other.Commands, Bytes: l.Bytes + other.Bytes, Work: l.Work + other.Work}
+}
+
+// Cost returns the estimated time for which the load occupies the log. Fair shares are measured in it.
+func (l Load) Cost() time.Duration {
+	return time.Duration(l.Commands)*costPerCommand + time.Duration(l.Bytes)*costPerByte + l.Work
+}
+
+type workKey struct{}
+
+// WithWork declares the CPU time that applying a command takes beyond the handling of its bytes, for a Submit with the
+// returned context. It must be an upper bound that the client cannot exceed, for example by hiding an expensive
+// transaction behind a cheap one: the command's share of the log and the size of its entry both rest on it.
+func WithWork(ctx context.Context, work time.Duration) context.Context {
+	return context.WithValue(ctx, workKey{}, work)
+}
+
+func declaredWork(ctx context.Context) time.Duration {
+	work, _ := ctx.Value(workKey{}).(time.Duration)
+	return work
+}

@@ -1,0 +1,128 @@
+package batching
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+)
+
+// maxGroupCost limits the cost that one group of flows has in flight: two full entries, so that the leader always finds
+// the next one. The rest waits in the queue, where it can still be rejected safely.
+const maxGroupCost = 20 * time.Millisecond
+
+// queuedCommand is a command's place in the queue.
+type queuedCommand = fairqueue.Item[string, *pendingCommand]
+
+// scheduler decides which commands are admitted, and which form the next batch. It is not safe for concurrent use.
+type scheduler struct {
+	limits Limits
+
+	queue       fairqueue.Queue[string, *pendingCommand]
+	queuedBytes int
+
+	batches   int                    // in flight
+	inFlight  map[string]groupFlight // by group; no zero values
+	roundTrip time.Duration          // of the latest batch; 0 = unknown
+}
+
+// groupFlight is a group's part of the batches in flight.
+type groupFlight struct {
+	batches int
+	cost    time.Duration
+}
+
+func errTooManyWrites() error { return fairqueue.ErrOverloaded("writes") }
+
+// admits reports whether a command of a flow can expect its turn in time.
+func (s *scheduler) admits(ctx context.Context, f Flow, load Load) bool {
+	return s.queue.Admits(ctx, f.path(), load.Cost())
+}
+
+// enqueue queues a command, or returns nil if it is rejected. If the queue is full, commands of larger flows fail.
+func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedCommand {
+	if !s.admits(ctx, p.flow, p.load()) {
+		return nil
+	}
+	path, cost := p.flow.path(), p.load().Cost()
+	for s.queue.Len() >= s.limits.QueueCommands || s.queuedBytes+len(p.encoded) > s.limits.QueueBytes {
+		if s.queue.Len() == 0 {
+			return nil
+		}
+		victim := s.queue.Victim(path, cost, rand.IntN)
+		if victim.Value.flow == p.flow {
+			return nil
+		}
+		s.reject(victim)
+	}
+	s.queuedBytes += len(p.encoded)
+	return s.queue.Push(path, cost, p)
+}
+
+// remove takes a command out of the queue, unless it has left it already.
+func (s *scheduler) remove(item *queuedCommand) {
+	if s.queue.Remove(item) {
+		s.queuedBytes -= len(item.Value.encoded)
+	}
+}
+
+func (s *scheduler) reject(item *queuedCommand) {
+	s.remove(item)
+	item.Value.complete(commandResult{err: errTooManyWrites()})
+}
+
+// startBatch takes the next batch from the queue and counts it as in flight. It returns nil if no command may leave.
+func (s *scheduler) startBatch() *Batch {
+	if s.queue.Len() == 0 {
+		return nil
+	}
+	b := &Batch{started: time.Now()}
+	free := s.limits.BatchesInFlight - s.batches
+	mayJoin := func(group string) bool {
+		flight := s.inFlight[group]
+		return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(group) < maxGroupCost
+	}
+	var load Load
+	for next := s.queue.NextInGroup(mayJoin); next != nil; next = s.queue.NextInGroup(mayJoin) {
+		p := next.Value
+		if p.isTooLate(b.started, 2*s.roundTrip) {
+			s.reject(next)
+			continue
+		}
+		load = load.Add(p.load())
+		if len(b.commands) > 0 && !s.limits.FitsBatch(load) {
+			break
+		}
+		s.queue.Serve(next)
+		s.queuedBytes -= len(p.encoded)
+		b.add(p)
+	}
+	if len(b.commands) == 0 {
+		return nil
+	}
+	s.batches++
+	for _, part := range b.groups {
+		flight := s.inFlight[part.group]
+		s.inFlight[part.group] = groupFlight{batches: flight.batches + 1, cost: flight.cost + part.cost}
+	}
+	return b
+}
+
+// finishBatch ends the flight of a batch.
+func (s *scheduler) finishBatch(b *Batch) {
+	s.batches--
+	for _, part := range b.groups {
+		if flight := s.inFlight[part.group]; flight.batches > 1 {
+			s.inFlight[part.group] = groupFlight{batches: flight.batches - 1, cost: flight.cost - part.cost}
+		} else {
+			delete(s.inFlight, part.group)
+		}
+	}
+	if b.interrupted {
+		s.queue.ResetRate()
+		s.roundTrip = 0
+		return
+	}
+	s.roundTrip = time.Since(b.started)
+}

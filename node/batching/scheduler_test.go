@@ -1,0 +1,148 @@
+package batching_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func defaultLimits() batching.Limits {
+	return batching.Limits{
+		QueueCommands: 65_536, QueueBytes: 256 << 20, BatchCommands: 1_024, BatchBytes: 256 << 10, BatchesInFlight: 16,
+	}
+}
+
+// slowLog commits one batch at a time, in the order of arrival, and takes 2 ms for each command.
+type slowLog struct{ turn chan struct{} }
+
+func newSlowLog() *slowLog { return &slowLog{turn: make(chan struct{}, 1)} }
+
+func (l *slowLog) deliver(b *batching.Batch) {
+	commands := b.MarkSent()
+	l.turn <- struct{}{}
+	time.Sleep(time.Duration(len(commands)) * 2 * time.Millisecond)
+	<-l.turn
+	commands.Complete(1, make([]*fsmpb.Result, len(commands)))
+}
+
+// outcomes collects the results of one flow's writes.
+type outcomes struct {
+	mu           sync.Mutex
+	byCode       map[session.Code]int // "" = success
+	slowest      time.Duration        // of the successes
+	rejectedLate int
+}
+
+// offer submits writes of 1 ms of work at an interval, each with a timeout of 5 s, and waits for all results.
+func offer(o *batching.CommandOutbox, flow string, interval, duration time.Duration) *outcomes {
+	out := &outcomes{byCode: map[session.Code]int{}}
+	var callers sync.WaitGroup
+	for range duration / interval {
+		callers.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			defer cancel()
+			began := time.Now()
+			_, _, err := o.Submit(batching.WithWork(ctx, time.Millisecond), write(flow, 10))
+			out.add(err, time.Since(began))
+		})
+		time.Sleep(interval)
+	}
+	callers.Wait()
+	return out
+}
+
+func (o *outcomes) add(err error, took time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err == nil {
+		o.byCode[""]++
+		o.slowest = max(o.slowest, took)
+		return
+	}
+	o.byCode[session.CodeOf(err)]++
+	if took > 0 {
+		o.rejectedLate++
+	}
+}
+
+// One flow offers ten times the capacity of 500 writes a second. Time is simulated.
+func TestOutbox_OverloadKeepsGoodputAndSparesOthers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ flood, other string }{{"shop", "blog"}, {"requests/ann", "requests/bob"}} {
+		synctest.Test(t, func(t *testing.T) {
+			o := newOutbox(defaultLimits(), newSlowLog().deliver)
+			others := make(chan *outcomes)
+			go func() { others <- offer(o, c.other, 100*time.Millisecond, 8*time.Second) }()
+			flood := offer(o, c.flood, 200*time.Microsecond, 8*time.Second)
+			if flood.byCode[""] < 3900 || flood.byCode[""]+flood.byCode[session.CodeOverloaded] != 40_000 {
+				t.Errorf("%s: got %v, want at least 3,900 successes and the rest overloaded", c.flood, flood.byCode)
+			}
+			if flood.rejectedLate > 0 {
+				t.Errorf("%s: %d writes were rejected after waiting", c.flood, flood.rejectedLate)
+			}
+			if other := <-others; other.byCode[""] != 80 || other.slowest > 100*time.Millisecond {
+				t.Errorf("%s: got %v within %v, want 80 successes within 100ms", c.other, other.byCode, other.slowest)
+			}
+		})
+	}
+}
+
+// A backlog that built up without a leader is no overload: all of it is sent, and later writes are admitted.
+func TestOutbox_ElectionShedsNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		log, elected := newSlowLog(), time.Now().Add(2*time.Second)
+		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+			if wait := time.Until(elected); wait > 0 {
+				b.Requeue()
+				time.Sleep(wait)
+			}
+			log.deliver(b)
+		})
+		if got := offer(o, "shop", 5*time.Millisecond, 5*time.Second); got.byCode[""] != 1000 {
+			t.Errorf("got %v, want 1,000 successes", got.byCode)
+		}
+	})
+}
+
+// A burst arrives before any rate is known, and is more than the log can do in time. What is too late is not sent.
+func TestOutbox_LateWritesAreNotSent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutbox(defaultLimits(), newSlowLog().deliver)
+		got := offer(o, "shop", 10*time.Microsecond, 40*time.Millisecond)
+		if got.byCode[""] < 2000 || got.byCode[session.CodeOutcomeUnknown] > 0 {
+			t.Errorf("got %v, want at least 2,000 successes and no unknown outcome", got.byCode)
+		}
+	})
+}
+
+func TestOutbox_FullQueueEvictsLargestFlow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		limits := defaultLimits()
+		limits.BatchesInFlight, limits.QueueBytes = 1, 3500
+		log := newSlowLog()
+		log.turn <- struct{}{}
+		o := newOutbox(limits, log.deliver)
+		rejected := make(chan string, 6)
+		for _, flow := range []string{"shop", "shop", "shop", "shop", "shop", "blog"} {
+			go func() {
+				if _, _, err := o.Submit(t.Context(), write(flow, 1000)); session.CodeOf(err) == session.CodeOverloaded {
+					rejected <- flow
+				}
+			}()
+			synctest.Wait()
+		}
+		<-log.turn
+		if !o.Close(t.Context()) || len(rejected) != 2 || <-rejected != "shop" || <-rejected != "shop" {
+			t.Error("want two rejections, both of the flow that fills the queue")
+		}
+	})
+}
