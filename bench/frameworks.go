@@ -45,7 +45,6 @@ const (
 )
 
 func frameworks() []framework {
-	getex := func(v visit) []command { return []command{v.read("GETEX", v.expressKey(), "EX", ttlSeconds)} }
 	return []framework{
 		express("express", 0),
 		express("express-tokens", 1100),
@@ -56,10 +55,16 @@ func frameworks() []framework {
 		{name: "rest", native: true, login: express("", 0).login, pages: []page{
 			{name: "check", commands: getex, path: "/v1/session"},
 		}},
-		{name: "site", native: true, forSite: true, login: express("", 0).login, pages: []page{
-			{name: "forward-auth", commands: getex, path: forwardauth.Path},
-		}},
+		protectedSite(),
 	}
+}
+
+func getex(v visit) []command { return []command{v.read("GETEX", v.expressKey(), "EX", ttlSeconds)} }
+
+func protectedSite() framework {
+	return framework{name: "site", native: true, forSite: true, login: express("", 0).login, pages: []page{
+		{name: "forward-auth", commands: getex, path: forwardauth.Path},
+	}}
 }
 
 func pages(unchanged, changed func(visit) []command) []page {

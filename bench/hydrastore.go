@@ -160,6 +160,10 @@ func (t *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 		status, err := anyNode.ClusterStatus(ctx)
 		return status.Sessions, err
 	}
+	p.addUser = func(ctx context.Context, name, password string) error {
+		_, err := anyNode.CreateUser(ctx, session.NewUser{Name: name, Password: password})
+		return err
+	}
 	socket := filepath.Join(t.dir, p.name, "node1", "operator.sock")
 	operator, err := client.New(client.Config{Socket: socket})
 	if err != nil {
@@ -171,14 +175,19 @@ func (t *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 		if err != nil {
 			return fmt.Errorf("create application: %w", err)
 		}
-		for _, address := range redis {
-			p.urls = append(p.urls, "redis://shop:"+key+"@"+address)
-		}
+		p.redisAddresses, p.urls = redis, redisURLs("shop", key, redis)
 	}
 	if p.stores, err = nodes(apis, admin.Key, t.tls); err != nil || t.store != "raft" {
 		return err
 	}
 	return await(ctx, p.servers, func(ctx context.Context) error { return ensureLeader(ctx, anyNode, "node1") })
+}
+
+func redisURLs(application, key string, addresses []string) (urls []string) {
+	for _, address := range addresses {
+		urls = append(urls, "redis://"+application+":"+key+"@"+address)
+	}
+	return urls
 }
 
 // ensureLeader transfers leadership to the named node and returns an error until it leads. Costs depend on which node

@@ -25,14 +25,15 @@ func main() {
 	}
 }
 
-// report is the result of a run. It has one of Rows, Bulk, Views, Sizing and Logouts.
+// report is the result of a run. It has one of Rows, Bulk, Views, Sizing, Logouts and Pressure.
 type report struct {
-	Configurations []string    `json:"configurations"`
-	Rows           []row       `json:"rows,omitempty"`
-	Bulk           []bulkRow   `json:"bulk,omitempty"`
-	Views          []viewRow   `json:"page_views,omitempty"`
-	Sizing         []sizingRow `json:"sizing,omitempty"`
-	Logouts        []logoutRow `json:"logouts,omitempty"`
+	Configurations []string      `json:"configurations"`
+	Rows           []row         `json:"rows,omitempty"`
+	Bulk           []bulkRow     `json:"bulk,omitempty"`
+	Views          []viewRow     `json:"page_views,omitempty"`
+	Sizing         []sizingRow   `json:"sizing,omitempty"`
+	Logouts        []logoutRow   `json:"logouts,omitempty"`
+	Pressure       []pressureRow `json:"pressure,omitempty"`
 }
 
 // run starts, measures and stops the targets.
@@ -50,11 +51,7 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		return o.measureLogouts(ctx, l, out, progress)
 	}
 	var r report
-	if o.pageViews || o.sizing {
-		measure := o.measurePageViews
-		if o.sizing {
-			measure = o.measureSizing
-		}
+	if measure := o.modeWithOwnTargets(); measure != nil {
 		if err := measure(ctx, l, &r, progress); err != nil {
 			return err
 		}
@@ -75,6 +72,19 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		return err
 	}
 	return r.print(out, o.json)
+}
+
+// modeWithOwnTargets returns the chosen measurement if it starts and stops its targets itself, or nil.
+func (o options) modeWithOwnTargets() func(context.Context, *testbed, *report, io.Writer) error {
+	switch {
+	case o.pageViews:
+		return o.measurePageViews
+	case o.sizing:
+		return o.measureSizing
+	case o.underPressure:
+		return o.measurePressure
+	}
+	return nil
 }
 
 // measure fills the report.
@@ -117,6 +127,8 @@ func (r *report) print(out io.Writer, asJSON bool) error {
 		printSizing(out, r.Sizing)
 	case len(r.Logouts) > 0:
 		printLogouts(out, r.Logouts)
+	case len(r.Pressure) > 0:
+		printPressure(out, r.Pressure)
 	default:
 		printTable(out, r.Rows)
 	}

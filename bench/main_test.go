@@ -42,6 +42,7 @@ func TestParse(t *testing.T) {
 		"-against v1 -peers redis":   {"hydrastore@v1", "redis"},
 		"-peers echo -clients 3,500": {"echo"},
 		"-page-views -against v1":    {"redis", "hydrastore@v1", "hydrastore"},
+		"-pressure":                  {"redis", "hydrastore"},
 		"-work get,get16":            {"redis-single", "hydrastore"},
 	} {
 		o, err := parse(strings.Fields(line), t.Output())
@@ -58,7 +59,8 @@ func TestParse(t *testing.T) {
 		"-tls": "require -page-views", "-page-views -frameworks cobol": `unknown framework "cobol"`,
 		"-page-views -sessions 10": "between 1 and -sessions", "-page-views -store local": "require -store raft",
 		"-sizing -page-views": "excludes -page-views", "-sizing -sessions 0": "at least one session",
-		"-logouts -store redis": "-logouts excludes",
+		"-logouts -store redis": "-logouts excludes", "-pressure -sizing": "-pressure excludes",
+		"-pressure -cases nap": `unknown case "nap"`,
 	} {
 		var messages bytes.Buffer
 		if _, err := parse(strings.Fields(line), &messages); err == nil || !strings.Contains(messages.String(), want) {

@@ -31,6 +31,9 @@ type options struct {
 	pageViews bool
 	sizing    bool
 	views     viewOptions
+
+	underPressure bool
+	pressure      pressureOptions
 }
 
 func parse(args []string, messages io.Writer) (options, error) {
@@ -54,10 +57,13 @@ func parse(args []string, messages io.Writer) (options, error) {
 	flags.StringVar(&o.store, "store", "raft", "Hydrastore's storage backend, such as raft, local or redis")
 	flags.Func("set", "additional Hydrastore setting, such as node.log_store=wal; repeatable", o.set)
 	frameworks := o.defineViewFlags(flags)
+	cases := o.definePressureFlags(flags)
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	err := errors.Join(o.parseLists(*peers, *against, *work, *clients, *output), o.parseViewFlags(*frameworks))
+	err := errors.Join(
+		o.parseLists(*peers, *against, *work, *clients, *output), o.parseViewFlags(*frameworks), o.parsePressureFlags(*cases),
+	)
 	if err != nil {
 		fmt.Fprintln(messages, "bench:", err)
 	}
@@ -110,6 +116,34 @@ func (o *options) parseViewFlags(names string) error {
 	return nil
 }
 
+// definePressureFlags defines the flags of -pressure, and returns the value of -cases.
+func (o *options) definePressureFlags(flags *flag.FlagSet) *string {
+	flags.BoolVar(&o.underPressure, "pressure", false,
+		"instead of the table: overload the servers as one caller, and measure what the others notice")
+	flags.DurationVar(&o.pressure.period, "period", defaultPressurePeriod, "with -pressure: a third of each case")
+	var names []string
+	for _, c := range pressureCases() {
+		names = append(names, c.name)
+	}
+	return flags.String("cases", strings.Join(names, ","), "with -pressure: cases")
+}
+
+// parsePressureFlags parses -cases and validates the other flags of -pressure.
+func (o *options) parsePressureFlags(names string) error {
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(pressureCases(), func(c pressureCase) bool { return c.name == name })
+		if i < 0 {
+			return fmt.Errorf("unknown case %q", name)
+		}
+		o.pressure.cases = append(o.pressure.cases, pressureCases()[i])
+	}
+	otherMode := o.pageViews || o.sizing || o.logouts
+	if o.underPressure && (otherMode || o.store != "raft") {
+		return errors.New("-pressure excludes -page-views, -sizing, -logouts and -store")
+	}
+	return nil
+}
+
 // set converts a setting to the corresponding hydrastore flag.
 func (o *options) set(setting string) error {
 	name, value, ok := strings.Cut(setting, "=")
@@ -129,7 +163,7 @@ func (o *options) parseLists(peers, against, works, clients, output string) (err
 	switch {
 	case peers != "":
 		o.peers = strings.Split(peers, ",")
-	case against != "" || o.pageViews:
+	case against != "" || o.pageViews || o.underPressure:
 		o.peers = []string{"hydrastore"}
 	case !slices.ContainsFunc(o.works, func(w workload) bool { return w.pipeline == 0 }):
 		o.peers = []string{"redis-single", "hydrastore"}
@@ -139,7 +173,7 @@ func (o *options) parseLists(peers, against, works, clients, output string) (err
 	if against != "" {
 		o.peers = append([]string{"hydrastore@" + against}, o.peers...)
 	}
-	if o.pageViews && peers == "" {
+	if (o.pageViews || o.underPressure) && peers == "" {
 		o.peers = append([]string{"redis"}, o.peers...)
 	}
 	for _, text := range strings.Split(clients, ",") {

@@ -17,15 +17,18 @@ import (
 
 // target is a system under test: a group of servers and their usual client.
 type target struct {
-	name        string
-	description string // what the client sends for each workload
-	servers     []*server
-	stores      []load.Store
-	urls        []string    // of the servers with the Redis protocol
-	apis        []string    // addresses of the servers with the REST API
-	replicas    int         // of a Redis master
-	hasSites    bool        // false for a commit whose keys are valid at every protected site
-	tls         *tls.Config // for clients; nil = plaintext
+	name           string
+	description    string // what the client sends for each workload
+	servers        []*server
+	stores         []load.Store
+	urls           []string    // of the servers with the Redis protocol
+	redisAddresses []string    // of Hydrastore's servers with that protocol
+	apis           []string    // addresses of the servers with the REST API
+	replicas       int         // of a Redis master
+	hasSites       bool        // false for a commit whose keys are valid at every protected site
+	tls            *tls.Config // for clients; nil = plaintext
+	// addUser creates an account with role user. It is nil if unsupported.
+	addUser func(ctx context.Context, name, password string) error
 	// expireBulk expires all sessions of the policy "bulk" at once. It is nil if unsupported.
 	expireBulk func(context.Context) error
 	// grow adds sessions of the policy "bulk" faster than logins can. It is nil if unsupported.
@@ -80,6 +83,20 @@ func (t *target) resident() (int64, error) {
 		}
 	}
 	return median(all), nil
+}
+
+// peakResident samples the servers until ctx is done, and returns the highest resident memory of any, in bytes.
+func (t *target) peakResident(ctx context.Context) (peak int64, err error) {
+	for sleep(ctx, 50*time.Millisecond) == nil {
+		for _, s := range t.servers {
+			resident, err := s.resident()
+			if err != nil {
+				return 0, err
+			}
+			peak = max(peak, resident)
+		}
+	}
+	return peak, nil
 }
 
 // requireSessions returns an error if the target has fewer than n sessions.

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/load"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	bystanderRate        = 50 // views per second, of the second application and of the site each
+	bystanderSessions    = 500
+	bystanderConnections = 24
+	loginInterval        = time.Second
+	bystanderPassword    = "a bystander's long password"
+)
+
+// bystanders is the ordinary traffic that pressure must not disturb: a second application that changes a session at
+// each view, a protected site, and a user who logs in and out. Redis has only the first.
+type bystanders struct {
+	sites  []*site
+	logins []load.Store // nil on Redis
+}
+
+// bystanderStats are the results of one run.
+type bystanderStats struct {
+	ApplicationP99 float64 `json:"application_p99_ms"`
+	SiteP99        float64 `json:"site_p99_ms"` // 0 on Redis
+	Errors         int     `json:"errors"`      // of views, logins and logouts
+	FirstError     string  `json:"first_error,omitempty"`
+}
+
+func newBystanders(ctx context.Context, l *testbed, p *target) (*bystanders, error) {
+	o := viewOptions{sessions: bystanderSessions, rate: bystanderRate}
+	second := *p
+	b := &bystanders{sites: []*site{{viewOptions: o, framework: express("express", 1100), target: &second}}}
+	if len(p.apis) > 0 {
+		key, err := createApplication(ctx, filepath.Join(l.dir, p.name, "node1", "operator.sock"), "blog")
+		if err != nil {
+			return nil, err
+		}
+		second.urls = redisURLs("blog", key, p.redisAddresses)
+		b.sites = append(b.sites, &site{viewOptions: o, framework: protectedSite(), target: p})
+		b.logins = p.stores
+		if err := p.addUser(ctx, "bystander", bystanderPassword); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range b.sites {
+		if err := s.fill(ctx); err != nil {
+			return nil, fmt.Errorf("create the sessions of %s: %w", s.framework.name, err)
+		}
+	}
+	return b, nil
+}
+
+// run plays the traffic for d. It opens its connections meanwhile, so it also notices if they are refused.
+func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
+	var (
+		wait     sync.WaitGroup
+		p99      [2]float64
+		failures [3][]error
+	)
+	for i, s := range b.sites {
+		wait.Go(func() { p99[i], failures[i] = viewFor(ctx, s, d) })
+	}
+	if b.logins != nil {
+		wait.Go(func() { failures[2] = b.logInAndOutFor(ctx, d) })
+	}
+	wait.Wait()
+	stats := bystanderStats{ApplicationP99: p99[0], SiteP99: p99[1]}
+	for _, errs := range failures {
+		if len(errs) > 0 && stats.Errors == 0 {
+			stats.FirstError = errs[0].Error()
+		}
+		stats.Errors += len(errs)
+	}
+	return stats
+}
+
+// viewFor plays the last page of a site's framework, which is the one that does the most.
+func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failures []error) {
+	conns := make([]viewConn, bystanderConnections)
+	for i := range conns {
+		conn, err := s.dial(ctx, i)
+		if err != nil {
+			return 0, []error{fmt.Errorf("connect: %w", err)}
+		}
+		defer conn.Close()
+		conns[i] = conn
+	}
+	users := make([]int, int(d.Seconds()*bystanderRate))
+	for i := range users {
+		users[i] = i % s.sessions
+	}
+	pages := s.framework.pages
+	took, failures, err := play(ctx, conns, s.schedule(pages[len(pages)-1], users))
+	if err != nil || len(took) == 0 {
+		return 0, append(failures, errors.Join(errors.New("the views did not finish"), err))
+	}
+	_, p99 = percentiles(took)
+	return p99, failures
+}
+
+func (b *bystanders) logInAndOutFor(ctx context.Context, d time.Duration) (failures []error) {
+	for i, end := 0, time.Now().Add(d); time.Now().Before(end) && sleep(ctx, loginInterval) == nil; i++ {
+		node := b.logins[i%len(b.logins)].(load.NodeStore)
+		issued, err := node.With(session.Key{}).Login(ctx, session.Login{User: "bystander", Password: bystanderPassword})
+		if err == nil {
+			err = node.Logout(ctx, issued.Key)
+		}
+		if err != nil {
+			failures = append(failures, fmt.Errorf("log in and out: %w", err))
+		}
+	}
+	return failures
+}

@@ -1,0 +1,183 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+const (
+	pressureMemory = "--limits-memory=1GiB" // the default of the Helm chart
+
+	capacityClients = 24
+	// A case lasts three of these periods by default. Goodput counts in the last, when the queues have filled.
+	defaultPressurePeriod = 5 * time.Second
+)
+
+// pressureOptions are the flags of -pressure.
+type pressureOptions struct {
+	cases  []pressureCase
+	period time.Duration
+}
+
+// pressureRow is the result of one case on one target. Rates are per second.
+type pressureRow struct {
+	Case       string         `json:"case"`
+	Peer       string         `json:"peer"`
+	Capacity   float64        `json:"capacity_per_s"` // with 24 clients; 0 unless the case offers a multiple of it
+	Offered    float64        `json:"offered_per_s"`  // in the last period
+	Goodput    float64        `json:"goodput_per_s"`  // in the last period
+	Sent       int64          `json:"sent"`           // in all periods
+	Unknown    int64          `json:"unknown"`        // of those
+	Bystanders bystanderStats `json:"bystanders"`
+	Idle       bystanderStats `json:"bystanders_idle"` // before the first case
+	PeakMemory int64          `json:"peak_memory_bytes"`
+}
+
+// measurePressure runs each case on new servers, after it has measured the bystanders alone.
+func (o options) measurePressure(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
+	l.redisServer = testutil.ToolPath("redis", "bin", "redis-server")
+	l.settings = append([]string{pressureMemory}, l.settings...)
+	idle := map[string]bystanderStats{}
+	for _, name := range o.peers {
+		fmt.Fprintf(progress, "building and starting %s, and measuring it without pressure\n", name)
+		err := withBystanders(ctx, l, name, func(p *target, b *bystanders) error {
+			p.description = "pressure"
+			r.Configurations = append(r.Configurations, p.configuration(l.dir))
+			idle[name] = b.run(ctx, 3*o.pressure.period)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, c := range o.pressure.cases {
+		for _, name := range o.peers {
+			if c.overHTTP && name == "redis" {
+				continue
+			}
+			fmt.Fprintf(progress, "%s: %s\n", c.name, name)
+			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name]}
+			err := withBystanders(ctx, l, name, func(p *target, b *bystanders) error {
+				return o.pressure.measureCase(ctx, c, p, b, &row)
+			})
+			if err != nil {
+				return fmt.Errorf("%s on %s: %w", c.name, name, err)
+			}
+			r.Pressure = append(r.Pressure, row)
+		}
+	}
+	return nil
+}
+
+// withBystanders starts a target with the sessions of the bystanders, calls f, and removes the target.
+func withBystanders(ctx context.Context, l *testbed, name string, f func(*target, *bystanders) error) error {
+	p, err := l.start(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(filepath.Join(l.dir, name))
+	defer p.stop()
+	b, err := newBystanders(ctx, l, p)
+	if err != nil {
+		return err
+	}
+	return f(p, b)
+}
+
+func (o pressureOptions) measureCase(
+	ctx context.Context, c pressureCase, p *target, b *bystanders, row *pressureRow,
+) (err error) {
+	newCaller, err := c.prepare(ctx, p)
+	if err != nil {
+		return fmt.Errorf("prepare: %w", err)
+	}
+	if c.multiple > 0 {
+		if row.Capacity, err = o.measureCapacity(ctx, newCaller); err != nil {
+			return err
+		}
+	}
+	var (
+		requests  tally
+		work      sync.WaitGroup
+		memoryErr error
+	)
+	running, stop := context.WithCancel(ctx)
+	callers := connectCallers(running, c.connections, newCaller)
+	work.Go(func() { row.PeakMemory, memoryErr = p.peakResident(running) })
+	if c.multiple > 0 {
+		work.Go(func() { requests.offer(running, callers, c.multiple*row.Capacity) })
+	} else {
+		work.Go(func() { requests.hammer(running, callers) })
+	}
+	seen := make(chan bystanderStats)
+	go func() { seen <- b.run(ctx, 3*o.period) }()
+	if err = sleep(ctx, 2*o.period); err == nil {
+		row.Offered, row.Goodput, err = requests.ratesDuring(ctx, o.period)
+	}
+	row.Bystanders = <-seen
+	stop()
+	work.Wait()
+	row.Sent, row.Unknown = requests.sent.Load(), requests.byOutcome[unknown].Load()
+	return errors.Join(err, memoryErr)
+}
+
+// measureCapacity returns the requests per second that a few clients get without a pause.
+func (o pressureOptions) measureCapacity(ctx context.Context, newCaller callerFactory) (float64, error) {
+	var (
+		requests tally
+		work     sync.WaitGroup
+	)
+	running, stop := context.WithCancel(ctx)
+	callers := connectCallers(running, capacityClients, newCaller)
+	work.Go(func() { requests.hammer(running, callers) })
+	_, capacity, err := requests.ratesDuring(ctx, o.period)
+	stop()
+	work.Wait()
+	if err == nil && capacity == 0 {
+		err = errors.New("no request succeeded without pressure")
+	}
+	return capacity, err
+}
+
+// connectCallers returns n callers. Those that a server refuses try again at their first request.
+func connectCallers(ctx context.Context, n int, newCaller callerFactory) []*caller {
+	callers := make([]*caller, n)
+	for i := range callers {
+		callers[i] = newCaller(i)
+		_ = callers[i].connect(ctx)
+	}
+	return callers
+}
+
+// printPressure writes a Markdown table, and the first error of each row that has one.
+func printPressure(w io.Writer, all []pressureRow) {
+	fmt.Fprintln(w, "| case | servers | capacity/s | offered/s | goodput/s | unknown | others' errors "+
+		"| application p99 ms | site p99 ms | peak MiB |")
+	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
+	cell := func(format string, value, base float64) string {
+		if base == 0 {
+			return fmt.Sprintf(format, value)
+		}
+		return fmt.Sprintf(format+" (%.2f×)", value, value/base)
+	}
+	for _, r := range all {
+		seen := r.Bystanders
+		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %d of %d | %d | %s | %s | %d |\n", r.Case, r.Peer, r.Capacity,
+			cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), r.Unknown, r.Sent, seen.Errors,
+			cell("%.1f", seen.ApplicationP99, r.Idle.ApplicationP99), cell("%.1f", seen.SiteP99, r.Idle.SiteP99),
+			r.PeakMemory>>20)
+	}
+	for _, r := range all {
+		if r.Bystanders.FirstError != "" {
+			fmt.Fprintf(w, "\n%s on %s: %s\n", r.Case, r.Peer, r.Bystanders.FirstError)
+		}
+	}
+}

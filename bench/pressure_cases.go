@@ -1,0 +1,233 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/forwardauth"
+)
+
+// pressureCase is one way in which a caller puts a target under pressure.
+type pressureCase struct {
+	name string
+	// multiple is the offered load, relative to the measured capacity. With 0, all connections send without a pause.
+	multiple    float64
+	connections int  // over all servers
+	overHTTP    bool // Redis cannot be the control
+	prepare     func(context.Context, *target) (callerFactory, error)
+}
+
+// callerFactory returns the nth caller of a case, not yet connected.
+type callerFactory func(nth int) *caller
+
+// overloadConnections is enough for a second of waiting at the capacity of the slower workloads.
+const overloadConnections = 3000
+
+func pressureCases() []pressureCase {
+	return []pressureCase{
+		{name: "large-saves", multiple: 2.5, connections: overloadConnections, prepare: saves(20_000)},
+		{name: "small-saves", multiple: 2.5, connections: overloadConnections, prepare: saves(1_100)},
+		{name: "list-inserts", multiple: 2.5, connections: overloadConnections, prepare: listInserts},
+		{name: "list-inserts-10x", multiple: 10, connections: overloadConnections, prepare: listInserts},
+		{name: "scripts-10x", multiple: 10, connections: overloadConnections, prepare: scripts},
+		{name: "pipelined-reads", connections: 300, prepare: pipelinedReads},
+		{name: "trims", connections: 3, prepare: trims},
+		{name: "unions", connections: 12, prepare: unions},
+		{name: "patterns", connections: 12, prepare: patterns},
+		{name: "nested-values", connections: 12, prepare: nestedValues},
+		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
+		{name: "delegations", connections: 300, overHTTP: true, prepare: delegations},
+		{name: "wrong-passwords", connections: 300, overHTTP: true, prepare: wrongPasswords},
+		{name: "unknown-keys", connections: 300, overHTTP: true, prepare: unknownKeys},
+		{name: "unfinished-bodies", connections: 13_000, overHTTP: true, prepare: unfinishedBodies},
+	}
+}
+
+// redisCaller returns the nth caller of the application "shop". Each request has the given number of commands.
+func redisCaller(p *target, nth, commands int, request func(n int) []byte) *caller {
+	u, _ := url.Parse(p.urls[nth%len(p.urls)]) // the benchmark made it
+	c := &caller{address: u.Host, request: request, read: redisReplies(commands)}
+	if password, ok := u.User.Password(); ok {
+		c.handshake = encodeCommand("AUTH", u.User.Username(), password)
+	}
+	return c
+}
+
+// pipelines returns callers that all repeat the same commands.
+func pipelines(p *target, commands ...[]byte) callerFactory {
+	request := slices.Concat(commands...)
+	return func(nth int) *caller { return redisCaller(p, nth, len(commands), func(int) []byte { return request }) }
+}
+
+// fillCollection adds n elements to a key of the application, with a command such as RPUSH.
+func fillCollection(ctx context.Context, p *target, n int, name, key string, element func(i int) []any) error {
+	conn, err := p.dialRedis(ctx, 0)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	const perCommand = 2000
+	for first := 0; first < n; first += perCommand {
+		args := []any{name, key}
+		for i := first; i < min(n, first+perCommand); i++ {
+			args = append(args, element(i)...)
+		}
+		if err := conn.send(ctx, []command{{args: args}}, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func member(i int) []any       { return []any{i} }
+func scoredMember(i int) []any { return []any{i, i} }
+
+// saves overwrites one session per connection. Its value changes each time.
+func saves(bytes int) func(context.Context, *target) (callerFactory, error) {
+	return func(_ context.Context, p *target) (callerFactory, error) {
+		return func(nth int) *caller {
+			var requests [2][]byte
+			for cart := range requests {
+				v := visit{user: 2*bystanderSessions + nth, cart: cart, at: time.Now()}
+				requests[cart] = encodeCommand(express("", bytes).login(v)[0].args...)
+			}
+			return redisCaller(p, nth, 1, func(n int) []byte { return requests[n%2] })
+		}, nil
+	}
+}
+
+// listInserts searches the end of a list of 20,000 elements: a few bytes that cause much work in apply.
+func listInserts(ctx context.Context, p *target) (callerFactory, error) {
+	const length = 20_000
+	err := fillCollection(ctx, p, length, "RPUSH", "list", member)
+	return pipelines(p, encodeCommand("LINSERT", "list", "AFTER", length-1, "x")), err
+}
+
+func scripts(_ context.Context, p *target) (callerFactory, error) {
+	const loop = "local sum = 0 for i = 1, 50000 do sum = sum + i end return redis.call('INCR', KEYS[1])"
+	return pipelines(p, encodeCommand("EVAL", loop, 1, "counter")), nil
+}
+
+func pipelinedReads(ctx context.Context, p *target) (callerFactory, error) {
+	err := fillCollection(ctx, p, 1, "SET", "cached", member)
+	return pipelines(p, slices.Repeat([][]byte{encodeCommand("GET", "cached")}, 100)...), err
+}
+
+// trims copies a list and a sorted set of a million elements, and cuts 400,000 off each copy.
+func trims(ctx context.Context, p *target) (callerFactory, error) {
+	const length, cut = 1_000_000, 400_000
+	if err := fillCollection(ctx, p, length, "RPUSH", "list", member); err != nil {
+		return nil, err
+	}
+	err := fillCollection(ctx, p, length, "ZADD", "ranking", scoredMember)
+	return pipelines(p,
+		encodeCommand("COPY", "list", "copy", "REPLACE"), encodeCommand("LTRIM", "copy", cut, -1),
+		encodeCommand("COPY", "ranking", "copy", "REPLACE"), encodeCommand("ZREMRANGEBYSCORE", "copy", 0, cut),
+	), err
+}
+
+// unions stores unions of small and of large sorted sets.
+func unions(ctx context.Context, p *target) (callerFactory, error) {
+	var commands [][]byte
+	for _, size := range []int{1_000, 15_000, 200_000} {
+		a, b := fmt.Sprint("a", size), fmt.Sprint("b", size)
+		for _, key := range []string{a, b} {
+			if err := fillCollection(ctx, p, size, "ZADD", key, scoredMember); err != nil {
+				return nil, err
+			}
+		}
+		commands = append(commands, encodeCommand("ZUNIONSTORE", "union", 2, a, b))
+	}
+	return pipelines(p, commands...), nil
+}
+
+// patterns pipelines a write with a scan of long members, whose pattern matches none of them.
+func patterns(ctx context.Context, p *target) (callerFactory, error) {
+	long := func(i int) []any { return []any{fmt.Sprint(strings.Repeat("a", 1000), i)} }
+	err := fillCollection(ctx, p, 100, "SADD", "set", long)
+	scan := encodeCommand("SSCAN", "set", 0, "MATCH", "*"+strings.Repeat("a", 100)+"b", "COUNT", 100)
+	return pipelines(p, encodeCommand("INCR", "counter"), scan), err
+}
+
+// nestedValues saves sessions that consist of many small objects, which are expensive to decode.
+func nestedValues(_ context.Context, p *target) (callerFactory, error) {
+	value := `{"cookie":{},"cart":[` + strings.Repeat("{},", 300_000) + `%d],"passport":{"user":1}}`
+	key := visit{user: 2 * bystanderSessions}.expressKey()
+	return pipelines(p,
+		encodeCommand("SET", key, fmt.Sprintf(value, 0), "EX", ttlSeconds),
+		encodeCommand("SET", key, fmt.Sprintf(value, 1), "EX", ttlSeconds),
+	), nil
+}
+
+// idleConnections logs in and sends nothing more.
+func idleConnections(_ context.Context, p *target) (callerFactory, error) {
+	return func(nth int) *caller { return redisCaller(p, nth, 1, func(int) []byte { return nil }) }, nil
+}
+
+// httpCaller returns the nth caller of the REST API. It comes from a network of its own within 127.0.0.0/8, as
+// strangers do.
+func httpCaller(p *target, nth int, request func(host string, n int) []byte) *caller {
+	host := p.apis[nth%len(p.apis)]
+	return &caller{
+		address: host, source: &net.TCPAddr{IP: net.IPv4(127, 1, byte(nth%100), 1)},
+		request: func(n int) []byte { return request(host, n) }, read: httpResponse,
+	}
+}
+
+// delegations creates sessions with long labels, as one ordinary user with many logins.
+func delegations(ctx context.Context, p *target) (callerFactory, error) {
+	if err := p.addUser(ctx, "greedy", bystanderPassword); err != nil {
+		return nil, err
+	}
+	keys := make([]string, 100)
+	for i := range keys {
+		key, err := p.stores[0].Create(ctx, "greedy", "")
+		if err != nil {
+			return nil, err
+		}
+		keys[i] = key.Reveal()
+	}
+	body := fmt.Sprintf(`{"label":%q,"user_agent":%q}`, strings.Repeat("l", 60), strings.Repeat("u", 500))
+	return func(nth int) *caller {
+		return httpCaller(p, nth, func(host string, _ int) []byte {
+			return encodeRequest("POST", host, "/v1/session/delegate", keys[nth%len(keys)], body)
+		})
+	}, nil
+}
+
+func wrongPasswords(_ context.Context, p *target) (callerFactory, error) {
+	return func(nth int) *caller {
+		return httpCaller(p, nth, func(host string, n int) []byte {
+			body := fmt.Sprintf(`{"user":"guess%d-%d","password":"not the password"}`, nth, n)
+			return encodeRequest("POST", host, "/v1/sessions", "", body)
+		})
+	}, nil
+}
+
+// unknownKeys asks forward auth about a key that was logged out, which needs a read index each time.
+func unknownKeys(ctx context.Context, p *target) (callerFactory, error) {
+	key, err := p.stores[0].Create(ctx, "gone", "")
+	if err == nil {
+		err = p.stores[0].Logout(ctx, key)
+	}
+	return func(nth int) *caller {
+		return httpCaller(p, nth, func(host string, _ int) []byte {
+			return encodeRequest("GET", host, forwardauth.Path, key.Reveal(), "")
+		})
+	}, err
+}
+
+// unfinishedBodies starts logins and withholds their last byte.
+func unfinishedBodies(_ context.Context, p *target) (callerFactory, error) {
+	return func(nth int) *caller {
+		return httpCaller(p, nth, func(host string, _ int) []byte {
+			request := encodeRequest("POST", host, "/v1/sessions", "", `{"user":"slow","password":"never sent"}`)
+			return request[:len(request)-1]
+		})
+	}, nil
+}
