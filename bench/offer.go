@@ -15,7 +15,8 @@ type tally struct {
 
 func (t *tally) call(ctx context.Context, c *caller) {
 	t.sent.Add(1)
-	if result := c.call(ctx); ctx.Err() == nil {
+	result := c.call(ctx)
+	if ctx.Err() == nil { // otherwise the benchmark has closed the connection
 		t.byOutcome[result].Add(1)
 	}
 }
