@@ -1,17 +1,28 @@
 package api
 
 import (
+	"context"
 	"net"
 	"net/http"
+	"time"
 
 	"github.com/pires/go-proxyproto"
 
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
 // maxOperatorConnections limits open connections on the operator socket, and on the admin listener. It equals
 // the Go client's pool size.
 const maxOperatorConnections = 256
+
+// stalledWrite is how long a client may leave a response unread before its connection counts as idle.
+const stalledWrite = time.Second
+
+// connContext lets the requests of a connection tell its limiter when they wait for the client.
+func connContext(ctx context.Context, conn net.Conn) context.Context {
+	return httpx.WithLimitedConn(ctx, unwrapLimitedConn(conn))
+}
 
 // trackConnState tells the connection limiter which connections are idle. net/http reports a connection as active once
 // the request headers are complete, so a client that sends headers slowly counts as idle. It also reports failed TLS

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -109,4 +110,35 @@ func TestUntrustedProxy_LogsWarning(t *testing.T) {
 			t.Error("the metric does not count 11 requests")
 		}
 	})
+}
+
+// A proxy that relays unfinished bodies cannot take all connections, whether or not the route reads them.
+func TestConnections_EvictUnfinishedBodies(t *testing.T) {
+	t.Parallel()
+	for target, status := range map[string]int{
+		"POST /v1/sessions": http.StatusContinue, "GET /livez": http.StatusBadRequest,
+		"POST /v1/users": http.StatusUnauthorized, "GET /v1/forward-auth": http.StatusUnauthorized,
+	} {
+		t.Run(target, func(t *testing.T) {
+			t.Parallel()
+			h := newFixture(t, longTimeouts, func(c *api.Config) {
+				c.MaxConnections = 4
+				c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+			})
+			address := serve(t, h)
+			head := target + " HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 100\r\n"
+			if status == http.StatusContinue {
+				head += "Expect: 100-continue\r\n"
+			}
+			for range 10 {
+				conn := connect(t, address)
+				_ = conn.SetDeadline(time.Now().Add(waitTimeout))
+				_, _ = io.WriteString(conn, head+"\r\n")
+				if r, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || r.StatusCode != status {
+					t.Fatalf("got %v and %v, want %d", r, err, status)
+				}
+			}
+			wantResponse(t, connect(t, address))
+		})
+	}
 }

@@ -79,9 +79,8 @@ func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err er
 		held := rt.bodies.Reserve(c)
 		defer func() {
 			held.Release(r)
-			if err != nil && !held.Drained && r.ProtoMajor == 1 {
-				// Otherwise net/http would wait for the rest of the body before responding.
-				c.Response().Header().Set(echo.HeaderConnection, "close")
+			if err != nil && !held.Drained {
+				httpx.AbandonBody(c)
 			}
 		}()
 	}

@@ -68,6 +68,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	}
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrustedProxy,
+		StalledWrite: stalledWrite,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -108,7 +109,7 @@ func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	return &http.Server{
 		Handler: routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler)), DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
-		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: s.trackConnState,
+		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: s.trackConnState, ConnContext: connContext,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: c.MaxStreams, MaxReadFrameSize: minFrameBytes,
@@ -130,7 +131,8 @@ func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer,
 // ServeAdmin is Serve for the console and the whole REST API. It requires Config.AdminListener. Its connections have a
 // separate limit, so that a flood at the public listener does not lock admins out.
 func (s *Server) ServeAdmin(l net.Listener) error {
-	return s.serveTCP(s.adminServer, connlimit.New(connlimit.Limits{Total: maxOperatorConnections}), l)
+	limiter := connlimit.New(connlimit.Limits{Total: maxOperatorConnections, StalledWrite: stalledWrite})
+	return s.serveTCP(s.adminServer, limiter, l)
 }
 
 func (s *Server) serveTCP(server *http.Server, limiter *connlimit.Limiter, l net.Listener) error {

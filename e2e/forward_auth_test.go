@@ -184,6 +184,7 @@ func TestForwardAuth_Proxies(t *testing.T) {
 					return err
 				})
 				wantAnonymous(t, l)
+				wantBufferedForms(t, l)
 				cookie := wantLogin(t, l)
 				wantKnown(t, l, cookie)
 				wantCookiesFiltered(t, l, cookie)

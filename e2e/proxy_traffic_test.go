@@ -132,6 +132,30 @@ func rawConn(t *testing.T, l *httpConn) *bufio.ReadWriter {
 	return bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
 }
 
+// wantBufferedForms checks that an unfinished form does not reach a node, which would reject its length at once.
+func wantBufferedForms(t *testing.T, l *httpConn) {
+	t.Helper()
+	const length = 17 << 10
+	stream := rawRequest(t, l, "POST "+loginPage, fmt.Sprint("Content-Length: ", length))
+	mustSend(t, stream, "x")
+	responded := make(chan struct{})
+	go func() {
+		defer close(responded)
+		_, _ = stream.Peek(1)
+	}()
+	select {
+	case <-responded:
+		t.Error("the proxy passed on an unfinished form")
+		return
+	case <-time.After(500 * time.Millisecond):
+	}
+	mustSend(t, stream, strings.Repeat("x", length-1))
+	<-responded
+	if got := mustReceive(t, stream).status; got != http.StatusRequestEntityTooLarge {
+		t.Errorf("got %d for an oversized form, want 413", got)
+	}
+}
+
 func mustSend(t *testing.T, stream *bufio.ReadWriter, text string) {
 	t.Helper()
 	_, _ = stream.WriteString(text) // Flush repeats the error

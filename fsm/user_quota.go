@@ -93,7 +93,8 @@ func (s *state) planQuotaEviction(g userGrowth) (victims []uint64, err *session.
 	freedKiB, skipped := int64(0), 0
 	first := *s.users.links.At(g.user).ringHead(g.permanent)
 	for slot := first; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; {
-		if r := s.sessions.at(slot); s.isEvictableFor(slot, g) {
+		if s.isEvictableFor(slot, g) {
+			r := s.sessions.at(slot)
 			victims = append(victims, r.seq)
 			freedKiB += s.chargeKiB(r)
 		} else {

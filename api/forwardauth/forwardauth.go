@@ -237,8 +237,8 @@ func joinGroups(groups []string) string {
 // SkipRequestBody lets the server respond without reading the body. Proxies announce the body of the original request,
 // but never send it.
 func SkipRequestBody(c echo.Context) {
-	if r := c.Request(); r.ContentLength != 0 && r.ProtoMajor == 1 {
-		c.Response().Header().Set(echo.HeaderConnection, "close")
+	if c.Request().ContentLength != 0 {
+		httpx.AbandonBody(c)
 	}
 }
 

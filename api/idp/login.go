@@ -17,6 +17,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -154,6 +155,13 @@ func (c *Client) Finish(
 	case code != "":
 		return login, a.returnTo, c.reportUnavailable(fmt.Errorf("the provider returned the error %.32q", code))
 	}
+	waiting, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
+	defer cancel()
+	release, err := c.provider.redemptions.Acquire(waiting, clientnet.Subnet(r.Call.Address).String())
+	if err != nil {
+		return login, a.returnTo, c.reportUnavailable(err)
+	}
+	defer release()
 	login, err = c.redeemCode(ctx, a, query.Get("code"))
 	return login, a.returnTo, err
 }

@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -266,4 +269,39 @@ func TestConsole_RequiresMappedRole(t *testing.T) {
 	b.setClaim("groups", []string{})
 	b.revalidateAfter(interval)
 	b.want(b.get(site+"/console/policies"), http.StatusForbidden, "requires")
+}
+
+func TestLogin_ForgedCodesLeaveConnectionsForOthers(t *testing.T) {
+	t.Parallel()
+	const flood, share = 100, 16
+	f := newFixture(t)
+	f.nodes = f.nodes[:1]
+	stranger := f.browser()
+	callback := site + sitePath + "?code=forged&state=" + stranger.start(sitePath, "").Get("state")
+	var held atomic.Int64
+	release := make(chan struct{})
+	f.provider.Change(func(b *idptest.Behaviour) {
+		b.BeforeResponse = func(r *http.Request) {
+			if r.FormValue("code") == "forged" {
+				held.Add(1)
+				<-release
+			}
+		}
+	})
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	defer close(release)
+	for range flood {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, callback, nil)
+		r.RemoteAddr = "203.0.113.9:1"
+		for name, value := range stranger.cookies {
+			r.AddCookie(&http.Cookie{Name: name, Value: value})
+		}
+		requests.Go(func() { f.nodes[0].ServeHTTP(httptest.NewRecorder(), r) })
+	}
+	testutil.Eventually(t, "the forged codes to arrive", func() bool { return held.Load() >= share })
+	f.browser().logIn()
+	if got := held.Load(); got != share {
+		t.Errorf("one subnet holds %d requests at the provider, want %d", got, share)
+	}
 }

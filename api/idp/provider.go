@@ -15,6 +15,8 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 const (
@@ -41,7 +43,10 @@ type provider struct {
 	discover  func() (*oidc.Provider, error)
 	documents *cachingTransport
 	uncached  *http.Client // for requests that carry credentials
-	warnedAt  atomic.Int64 // Unix nanoseconds
+	// redemptions shares the requests for authorization codes between subnets, because any client can cause them. It
+	// leaves half of the connections to revalidation.
+	redemptions *fairqueue.Semaphore
+	warnedAt    atomic.Int64 // Unix nanoseconds
 
 	mu           sync.Mutex // held during discovery, which Config.Timeout bounds
 	metadata     *oidc.Provider
@@ -81,7 +86,8 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	ctx = oidc.ClientContext(ctx, &http.Client{Transport: documents, Timeout: c.Timeout})
 	return &provider{
 		issuer: issuer, config: c, documents: documents,
-		discover: func() (*oidc.Provider, error) { return oidc.NewProvider(ctx, issuer) },
+		redemptions: fairqueue.NewSemaphore(maxConnections/2, "logins at the identity provider"),
+		discover:    func() (*oidc.Provider, error) { return oidc.NewProvider(ctx, issuer) },
 		uncached: &http.Client{
 			Transport: transport, Timeout: c.Timeout,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -17,6 +17,8 @@ type sharedApplicationState struct {
 	createdAt time.Time
 	held      int64 // guarded by budget.mu
 
+	overdraft atomic.Int64 // bytes of unsent replies that did not fit into the budget
+
 	logins, commands, blocked atomic.Int64
 	logged                    sync.Map // of unsupportedError, a fixed set
 
@@ -33,6 +35,9 @@ func (s *Server) getOrCreateApplicationState(a session.Application) *sharedAppli
 	if app == nil || !app.createdAt.Equal(a.CreatedAt) {
 		app = &sharedApplicationState{name: a.Name, createdAt: a.CreatedAt, conns: map[*conn]struct{}{}}
 		s.applications[a.Name] = app
+		for _, quota := range []string{quotaConnections, quotaBuffers, quotaReplies} {
+			s.metrics.quotaExceeded.WithLabelValues(a.Name, quota) // an alert would miss the first increase otherwise
+		}
 	}
 	return app
 }

@@ -2,6 +2,8 @@ package redis
 
 import (
 	"context"
+	"errors"
+	"os"
 	"slices"
 	"time"
 
@@ -134,15 +136,30 @@ func (c *conn) execFirstTransactions(transactions []contract.Transaction) []cont
 
 // withReplyMemoryReserved charges size bytes of replies to the connection's memory budget while send writes them. The
 // commands have already run and cannot be rejected, so if the budget is exceeded, the client instead gets only a tenth
-// of the write timeout to read all replies.
+// of the write timeout to read all replies. While the application's other such replies exceed the whole budget, it
+// gets only stallDelay.
 func (c *conn) withReplyMemoryReserved(size int, send func()) {
 	if c.account.reserve(size, buffering) {
 		defer c.account.release(size)
-	} else if t := &c.transport; t.writeBy.IsZero() {
-		t.writeBy = time.Now().Add(t.writeTimeout / 10)
-		defer func() { t.writeBy = time.Time{} }()
+		send()
+		return
 	}
+	t, app := &c.transport, c.app
+	if app == nil || !t.writeBy.IsZero() {
+		send()
+		return
+	}
+	timeout := t.writeTimeout / 10
+	if others := app.overdraft.Add(int64(size)) - int64(size); others > c.server.budget.max {
+		timeout = stallDelay
+	}
+	defer app.overdraft.Add(-int64(size))
+	t.writeBy = time.Now().Add(timeout)
 	send()
+	t.writeBy = time.Time{}
+	if errors.Is(t.writeErr, os.ErrDeadlineExceeded) {
+		c.server.metrics.quotaExceeded.WithLabelValues(app.name, quotaReplies).Inc()
+	}
 }
 
 // sendPendingReplies sends the replies of the batched commands for which there are results, and returns the

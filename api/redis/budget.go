@@ -14,8 +14,23 @@ type memoryBudget struct {
 	held int64
 }
 
-// perAppLimit returns the limit of one application.
-func (b *memoryBudget) perAppLimit() int64 { return b.max / 2 }
+// limitOf returns how much an application may hold: half of what the others leave free, so that some memory always
+// remains for one more.
+func (b *memoryBudget) limitOf(app *sharedApplicationState) int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.limitLocked(app)
+}
+
+func (b *memoryBudget) limitLocked(app *sharedApplicationState) int64 {
+	return (b.max - b.held + app.held) / 2
+}
+
+func (b *memoryBudget) heldBy(app *sharedApplicationState) int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return app.held
+}
 
 func (b *memoryBudget) usedBytes() int64 {
 	b.mu.Lock()
@@ -51,8 +66,7 @@ func (a *memoryAccount) reserve(n int, p memoryLimitPercent) bool {
 		b := a.budget
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if delta > 0 &&
-			(a.app == nil || b.held+delta > b.max*int64(p)/100 || a.app.held+delta > b.perAppLimit()*int64(p)/100) {
+		if delta > 0 && (a.app == nil || a.app.held+delta > b.limitLocked(a.app)*int64(p)/100) {
 			return false
 		}
 		b.held += delta

@@ -42,9 +42,22 @@ func TestBudget_IsolatesApplications(t *testing.T) {
 	w.play("-OOM …", large)
 	h.awaitIncident(session.IncidentOutOfMemory, "connection buffers")
 	w.play("+OK", "SET k small")
-	h.otherApplication().open().play("+OK", large)
+	h.otherApplication().open().play("+OK", "SET k "+strings.Repeat("x", 500<<10))
+	h.wantExceeded("shop", "buffers", 1)
 	hog.Close()
 	w.await("+OK", large)
+}
+
+func TestBudget_LeavesMemoryForOneMoreApplication(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget)
+	for _, name := range []string{"a", "b", "c"} {
+		hog := h.withApplication(session.Application{Name: name}).open()
+		for n := 0; hog.line(fmt.Sprintf("WATCH %010000d", n)) == "+OK"; {
+			n++
+		}
+	}
+	h.open().play("+OK", "SET k "+strings.Repeat("x", 100<<10))
 }
 
 func TestOversizedCommand_IsSkippedAndReported(t *testing.T) {
@@ -85,6 +98,17 @@ func TestSlowReader_IsClosedEarlyOverBudget(t *testing.T) {
 	h := start(t, smallBudget, func(c *redis.Config) { c.WriteTimeout = waitLimit + 5*time.Second })
 	h.open().requestHugeReply()
 	h.open().await("…connected_clients:1…", "INFO clients")
+}
+
+func TestSlowReaders_AreClosedAtOnceFarOverBudget(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget, noWriteTimeout)
+	first := h.open()
+	want := first.requestHugeReply()
+	h.open().requestHugeReply()
+	h.open().await("…connected_clients:2…", "INFO clients")
+	h.wantExceeded("shop", "replies", 1)
+	first.expect(want)
 }
 
 func TestSlowSubscriber_IsClosedAlone(t *testing.T) {

@@ -21,17 +21,20 @@ type Config struct {
 	// TrustedProxies are load balancers, which are exempt from MaxConnectionsPerNetwork.
 	TrustedProxies []netip.Prefix
 
-	// MaxConnections limits open connections. A new one evicts the one that has waited longest without AUTH. If all are
-	// authenticated, the new one is closed. Default 16,384.
+	// MaxConnections limits open connections. A new one evicts the one that has waited longest without AUTH. An eighth,
+	// at most 256, is kept for such connections. If the rest is in use, AUTH closes the longest-idle connection of the
+	// application that has the most. Default 16,384.
 	MaxConnections int
-	// MaxConnectionsPerNetwork limits connections from one IPv4 /24 or IPv6 /48. Default 4,096; 0 = unlimited.
+	// MaxConnectionsPerNetwork limits the connections without AUTH from one IPv4 /24 or IPv6 /48. Default 4,096;
+	// 0 = unlimited.
 	MaxConnectionsPerNetwork int
 	// MaxCommandBytes bounds one command, counting 16 more bytes for each argument. A longer one is skipped and gets the
 	// error TOOLARGE. Default 8 MiB.
 	MaxCommandBytes int
 	// MaxHeldBytes bounds the memory of all connections beyond 8 KiB each: commands, MULTI queues, watches, subscriptions,
-	// read-ahead, and unsent replies and messages. One application gets at most half. At the limit, commands get the error
-	// OOM and clients that do not read are disconnected. At least twice MaxCommandBytes; default 64 MiB.
+	// read-ahead, and unsent replies and messages. One application gets at most half of what the others leave free. At the
+	// limit, commands get the error OOM and clients that do not read are disconnected. At least twice MaxCommandBytes;
+	// default 64 MiB.
 	MaxHeldBytes int64
 
 	// LoginTimeout limits the time from connecting to AUTH, ReadTimeout the time from a command's first byte to its last,

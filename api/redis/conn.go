@@ -28,7 +28,8 @@ type conn struct {
 	createdAt time.Time
 	account   memoryAccount
 	transport transport
-	dismissed atomic.Bool // set by Server.CloseConnections
+	dismissed atomic.Bool  // set by dismiss
+	lastUse   atomic.Int64 // when input last arrived, as a time.Duration since the server's start
 	in        resp.Reader
 	out       resp.Writer
 
@@ -105,6 +106,15 @@ func (c *conn) close() {
 	c.server.handshakes.ObserveClosed(c.transport.socket)
 }
 
+// dismiss makes the connection close after the replies to the commands that have arrived. Any goroutine may call it.
+func (c *conn) dismiss() {
+	if !c.dismissed.Swap(true) {
+		c.transport.interruptRead()
+	}
+}
+
+func (c *conn) markUsed() { c.lastUse.Store(int64(time.Since(c.server.startedAt))) }
+
 func (c *conn) canSendReplies() bool { return !c.closing && c.transport.writeErr == nil }
 
 // shouldStopBlocking reports whether the connection must close instead of waiting.
@@ -128,6 +138,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	c.flush()
 	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.shouldStopBlocking(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {
+			c.markUsed()
 			return n, nil
 		}
 		if deadlinePassed(deadline) {

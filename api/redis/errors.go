@@ -30,6 +30,7 @@ func (c *conn) sendError(err error) {
 		}
 	case errors.Is(err, resp.ErrBuffersFull):
 		c.keyspace.Report(session.IncidentOutOfMemory, "connection buffers")
+		c.server.metrics.quotaExceeded.WithLabelValues(c.app.name, quotaBuffers).Inc()
 	}
 	c.out.WriteReply(keyspace.ErrorReply(err))
 }

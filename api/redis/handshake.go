@@ -80,7 +80,7 @@ func (c *conn) login(l resp.Login) error {
 		c.app.addConn(c)
 		c.account.assignToApp(c.app)
 		c.in.Authenticated = true
-		c.transport.raw.SetInUse(true)
+		c.claimShare()
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid:
 		c.failedLogins++
 		c.closing = c.failedLogins >= resp.MaxLoginAttempts
@@ -109,11 +109,11 @@ func (c *conn) logout() {
 	c.endTransaction()
 	c.dropSubscriptions()
 	c.app.removeConn(c)
+	c.server.shares.remove(c.app.name, c)
 	c.keyspace = nil
 	c.app = nil
 	c.in.Authenticated = false
 	c.loginBy = time.Now().Add(c.server.config.LoginTimeout)
-	c.transport.raw.SetInUse(false)
 }
 
 func (c *conn) handleQuit(request) (keyspace.Reply, error) {

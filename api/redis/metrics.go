@@ -1,12 +1,15 @@
 package redis
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
+import "github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/internal/connlimit"
+// The values of the label quota.
+const (
+	quotaConnections = "connections"
+	quotaBuffers     = "buffers"
+	quotaReplies     = "replies"
 )
 
-// metrics holds one server's metrics. Only supported command names appear as labels.
+// metrics holds one server's metrics. Only the names of applications and of supported commands appear as labels.
 type metrics struct {
 	commands     *prometheus.CounterVec
 	duration     prometheus.Histogram
@@ -15,9 +18,10 @@ type metrics struct {
 
 	handshakeFailures prometheus.Counter
 	closedSubscribers *prometheus.CounterVec
+	quotaExceeded     *prometheus.CounterVec
 }
 
-func newMetrics(r prometheus.Registerer, connections *connlimit.Limiter, b *memoryBudget) (*metrics, error) {
+func newMetrics(s *Server) (*metrics, error) {
 	m := &metrics{
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_commands_total", Help: "Commands of the Redis protocol, by name and result (ok or error).",
@@ -42,6 +46,10 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Limiter, b *memo
 			Name: "hydrastore_redis_subscribers_closed_total",
 			Help: "Subscribers that were disconnected, by reason: overflow, gap (snapshot or restore), no_quorum, revoked.",
 		}, []string{"reason"}),
+		quotaExceeded: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hydrastore_redis_quota_exceeded_total",
+			Help: "Connections closed or commands rejected at an application's share, by quota: connections, buffers, replies.",
+		}, []string{"application", "quota"}),
 	}
 	for _, result := range []string{"ok", "error"} { // other commands get their series when they are first used
 		m.commands.WithLabelValues("get", result)
@@ -51,21 +59,60 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Limiter, b *memo
 	}
 	for _, c := range []prometheus.Collector{
 		m.commands, m.duration, m.unknown, m.authFailures, m.handshakeFailures, m.closedSubscribers,
+		m.quotaExceeded, newShareCollector(s),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_buffer_bytes",
 			Help: "Memory that connections hold for commands, transactions, subscriptions and unsent replies.",
-		}, func() float64 { return float64(b.usedBytes()) }),
+		}, func() float64 { return float64(s.budget.usedBytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_connections", Help: "Open connections of the Redis protocol.",
-		}, func() float64 { return float64(connections.Stats().Open) }),
+		}, func() float64 { return float64(s.connections.Stats().Open) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_redis_connections_rejected_total",
-			Help: "Connections that were closed, because a limit of connections was reached.",
-		}, func() float64 { s := connections.Stats(); return float64(s.Rejected + s.Evicted) }),
+			Help: "Connections that were closed before AUTH, because a limit of connections was reached.",
+		}, func() float64 {
+			stats := s.connections.Stats()
+			return float64(stats.Rejected + stats.Evicted)
+		}),
 	} {
-		if err := r.Register(c); err != nil {
+		if err := s.config.Registerer.Register(c); err != nil {
 			return nil, err
 		}
 	}
 	return m, nil
+}
+
+// shareCollector reports what each application that has connections holds.
+type shareCollector struct {
+	server                   *Server
+	connections, bufferBytes *prometheus.Desc
+}
+
+func newShareCollector(s *Server) shareCollector {
+	labels := []string{"application"}
+	return shareCollector{
+		server: s,
+		connections: prometheus.NewDesc("hydrastore_redis_application_connections",
+			"Authenticated connections of an application.", labels, nil),
+		bufferBytes: prometheus.NewDesc("hydrastore_redis_application_buffer_bytes",
+			"The part of hydrastore_redis_buffer_bytes that an application holds.", labels, nil),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c shareCollector) Describe(out chan<- *prometheus.Desc) {
+	out <- c.connections
+	out <- c.bufferBytes
+}
+
+// Collect implements prometheus.Collector.
+func (c shareCollector) Collect(out chan<- prometheus.Metric) {
+	s := c.server
+	for name, connections := range s.shares.counts() {
+		s.mu.Lock()
+		app := s.applications[name]
+		s.mu.Unlock()
+		out <- prometheus.MustNewConstMetric(c.connections, prometheus.GaugeValue, float64(connections), name)
+		out <- prometheus.MustNewConstMetric(c.bufferBytes, prometheus.GaugeValue, float64(s.budget.heldBy(app)), name)
+	}
 }

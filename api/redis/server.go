@@ -13,6 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/handshake"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
@@ -29,7 +30,9 @@ type Server struct {
 	commands       commandTable
 	metrics        *metrics
 	connections    *connlimit.Limiter
+	shares         *connectionShares
 	budget         memoryBudget
+	quotaLog       loglimit.Limiter
 	authFailureLog logLimiter
 	handshakes     handshake.Monitor
 	startedAt      time.Time
@@ -65,7 +68,8 @@ func New(config Config, service Service) (*Server, error) {
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
 	})
-	if s.metrics, err = newMetrics(s.config.Registerer, s.connections, &s.budget); err != nil {
+	s.shares = newConnectionShares(s.config.MaxConnections)
+	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)
 	}
 	s.handshakes.Logger, s.handshakes.Failures = s.config.Logger, s.metrics.handshakeFailures
@@ -128,8 +132,8 @@ func (s *Server) CloseConnections() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		if time.Since(c.createdAt) > closeGracePeriod && !c.dismissed.Swap(true) {
-			c.transport.interruptRead()
+		if time.Since(c.createdAt) > closeGracePeriod {
+			c.dismiss()
 		}
 	}
 }

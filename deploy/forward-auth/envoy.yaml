@@ -56,6 +56,10 @@ static_resources:
                             if #cookies > 1 then
                               headers:replace("cookie", table.concat(cookies, "; "))
                             end
+                            -- Read a form completely, so that a slow client holds no connection to a node.
+                            if (headers:get(":path") or ""):find("^/%.hydrastore/") then
+                              request:body()
+                            end
                           end
                   - name: envoy.filters.http.ext_authz
                     typed_config:

@@ -45,7 +45,7 @@ http:
     pages:
       entryPoints: [site]
       rule: Host(`{{$site}}`) && PathPrefix(`/.hydrastore/`)
-      middlewares: [retry-next-node]
+      middlewares: [buffer-form, retry-next-node]
       service: hydrastore
     checks:
       entryPoints: [checks]
@@ -70,6 +70,9 @@ http:
         accessControlAllowCredentials: true
         accessControlAllowMethods: [GET, POST, PUT, PATCH, DELETE]
         accessControlAllowHeaders: [Authorization, Content-Type]
+    # Read a form completely, so that a slow client holds no connection to a node.
+    buffer-form:
+      buffering: {maxRequestBodyBytes: 32768}
     # Try the next node if one is unreachable. A request that reached a node is never retried.
     retry-next-node:
       retry: {attempts: 3}

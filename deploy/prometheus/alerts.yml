@@ -81,6 +81,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the memory for users is used. At 100% logins are rejected."
           description: Give the smallest node more memory, lower the quotas of applications, or revoke sessions.
 
+      - alert: HydrastoreApplicationShare
+        expr: sum by (job, application, quota) (increase(hydrastore_redis_quota_exceeded_total[5m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The application {{ $labels.application }} exceeds its share of Redis {{ $labels.quota }}."
+          description: Look for leaked connections, open transactions or unread replies in that application.
+
       - alert: HydrastoreApplicationMemory
         expr: |
           max by (job, application) (hydrastore_application_memory_bytes / (hydrastore_application_quota_bytes > 0)) > 0.9

@@ -60,6 +60,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hydrastore_session_limit_used{job="hydrastore", instance="node1"}', values: "0.95x30"}
+      - {series: 'hydrastore_redis_quota_exceeded_total{job="hydrastore", application="shop", quota="connections"}', values: "0+1x30"}
       - {series: 'hydrastore_clock_skew_seconds{job="hydrastore", instance="node1"}', values: "3x30"}
       - {series: 'hydrastore_raft_leader{job="hydrastore", instance="node1"}', values: "1x30"}
       - {series: 'hydrastore_data_disk_free_bytes{job="hydrastore", instance="node1"}', values: "2e9x30"}
@@ -79,6 +80,7 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="HydrastoreSessionLimit"}', value: 1}
+          - {labels: '{alertname="HydrastoreApplicationShare"}', value: 1}
           - {labels: '{alertname="HydrastoreClockSkew"}', value: 1}
           - {labels: '{alertname="HydrastoreDiskFull"}', value: 1}
           - {labels: '{alertname="HydrastoreCertificateExpiring"}', value: 1}

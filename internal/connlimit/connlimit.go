@@ -1,7 +1,8 @@
 // Package connlimit keeps one client from taking all connections of a port.
 //
 // A connection is either in use or idle. When a limit is reached, a new connection evicts the one that has been idle
-// longest. Connections in use are never evicted.
+// longest. A connection in use counts as idle while the server waits for its client. Pinned connections are never
+// evicted.
 package connlimit
 
 import (
@@ -10,6 +11,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 )
@@ -23,17 +25,20 @@ type Limits struct {
 	// Trusted reports whether an address, such as a load balancer's, is exempt from PerSubnet. Its connections are evicted
 	// last. nil trusts no address.
 	Trusted func(netip.Addr) bool
+	// StalledWrite is how long a write may block before its connection counts as idle. 0 means forever.
+	StalledWrite time.Duration
 }
 
 // Limiter holds the open connections of one port. It is safe for concurrent use.
 type Limiter struct {
 	limits   Limits
+	started  time.Time
 	evicted  atomic.Uint64
 	rejected atomic.Uint64
 
 	mu      sync.Mutex
 	open    int
-	all     list.List // the *Conn values from untrusted addresses, longest idle first
+	all     list.List // the *Conn values that are untrusted or wait for their client, longest idle first
 	subnets map[subnetKey]*list.List
 }
 
@@ -47,7 +52,7 @@ func New(limits Limits) *Limiter {
 	if limits.PerSubnet == 0 {
 		limits.PerSubnet = limits.Total
 	}
-	return &Limiter{limits: limits, subnets: map[subnetKey]*list.List{}}
+	return &Limiter{limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{}}
 }
 
 // Stats holds the current number of open connections, and counters since New.
@@ -92,7 +97,12 @@ type Conn struct {
 	key     subnetKey
 	inUse   atomic.Bool
 
-	inAll, inSubnet *list.Element // guarded by set.mu; inSubnet is nil after removal from the Limiter
+	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
+
+	// Guarded by limiter.mu.
+	inAll, inSubnet *list.Element // nil while the connection is pinned, and after its removal
+	waits           int           // calls of BeginWait without EndWait
+	removed         bool
 
 	once     sync.Once
 	closeErr error
@@ -147,26 +157,46 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 	if victim != nil {
 		lim.removeLocked(victim)
 	}
-	lim.subnets[c.key] = subnet // the eviction may have deleted the empty list
 	lim.open++
-	c.inSubnet = subnet.PushBack(c)
-	if !c.key.trusted {
-		c.inAll = lim.all.PushBack(c)
-	}
+	lim.enlistLocked(c)
 	return victim, true
 }
 
-// oldestIdle returns the longest-idle connection, or nil if all are in use.
+// oldestIdle returns the longest-idle connection, or nil if all are in use. The caller holds the limiter's lock.
 func oldestIdle(conns *list.List) *Conn {
 	for e := conns.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*Conn); !c.inUse.Load() {
+		if c := e.Value.(*Conn); !c.inUse.Load() || c.waits > 0 || c.isWriteStalled() {
 			return c
 		}
 	}
 	return nil
 }
 
-func (lim *Limiter) removeLocked(c *Conn) {
+// enlistLocked makes c the last candidate for eviction.
+func (lim *Limiter) enlistLocked(c *Conn) {
+	if lim.subnets[c.key] == nil {
+		lim.subnets[c.key] = list.New()
+	}
+	c.inSubnet = lim.subnets[c.key].PushBack(c)
+	lim.moveToBackLocked(c)
+}
+
+// moveToBackLocked makes c the last candidate for eviction, if it is one.
+func (lim *Limiter) moveToBackLocked(c *Conn) {
+	if c.inSubnet == nil {
+		return
+	}
+	lim.subnets[c.key].MoveToBack(c.inSubnet)
+	switch {
+	case c.inAll != nil:
+		lim.all.MoveToBack(c.inAll)
+	case !c.key.trusted || c.waits > 0:
+		c.inAll = lim.all.PushBack(c)
+	}
+}
+
+// delistLocked undoes enlistLocked.
+func (lim *Limiter) delistLocked(c *Conn) {
 	if c.inSubnet == nil {
 		return
 	}
@@ -179,6 +209,14 @@ func (lim *Limiter) removeLocked(c *Conn) {
 		lim.all.Remove(c.inAll)
 	}
 	c.inSubnet, c.inAll = nil, nil
+}
+
+func (lim *Limiter) removeLocked(c *Conn) {
+	if c.removed {
+		return
+	}
+	lim.delistLocked(c)
+	c.removed = true
 	lim.open--
 }
 
@@ -187,16 +225,62 @@ func (c *Conn) SetInUse(inUse bool) {
 	if c.inUse.Swap(inUse) == inUse || inUse {
 		return
 	}
-	s := c.limiter
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c.inSubnet == nil {
-		return
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
+	c.limiter.moveToBackLocked(c)
+}
+
+// BeginWait makes the connection count as idle until EndWait, because the server waits for its client. It also loses
+// the protection of Limits.Trusted, since a proxy may wait for a slow client of its own. Waits may overlap.
+func (c *Conn) BeginWait() {
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
+	c.waits++
+	if c.waits == 1 {
+		c.limiter.moveToBackLocked(c)
 	}
-	s.subnets[c.key].MoveToBack(c.inSubnet)
-	if c.inAll != nil {
-		s.all.MoveToBack(c.inAll)
+}
+
+// EndWait undoes one BeginWait.
+func (c *Conn) EndWait() {
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
+	c.waits--
+	if c.waits == 0 && c.key.trusted && c.inAll != nil {
+		c.limiter.all.Remove(c.inAll)
+		c.inAll = nil
 	}
+}
+
+// Pin exempts the connection from eviction and from Limits.PerSubnet. The caller must limit pinned connections itself,
+// to fewer than Limits.Total.
+func (c *Conn) Pin() {
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
+	c.limiter.delistLocked(c)
+}
+
+// Unpin undoes Pin.
+func (c *Conn) Unpin() {
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
+	if c.inSubnet == nil && !c.removed {
+		c.limiter.enlistLocked(c)
+	}
+}
+
+// Write implements net.Conn.
+func (c *Conn) Write(p []byte) (int, error) {
+	if limit := c.limiter.limits.StalledWrite; limit > 0 {
+		c.stalledAt.Store(int64(time.Since(c.limiter.started) + limit))
+		defer c.stalledAt.Store(0)
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *Conn) isWriteStalled() bool {
+	at := time.Duration(c.stalledAt.Load())
+	return at != 0 && at <= time.Since(c.limiter.started)
 }
 
 // Close implements net.Conn. Later calls return the result of the first.

@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
@@ -105,4 +107,34 @@ func TestSet_TrustedAddressesHaveNoSubnetLimit(t *testing.T) {
 	p.wantClosed("neighbour", "untrusted")
 	p.connect("proxy 5", "192.0.2.1")
 	p.wantClosed("neighbour", "untrusted", "proxy 1")
+}
+
+func TestSet_EvictsProxyThatWaitsForItsClient(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 2, Trusted: func(a netip.Addr) bool { return a.IsPrivate() }})
+	served, waiting := p.connect("served", "10.0.0.1"), p.connect("waiting", "10.0.0.1")
+	for _, c := range []*connlimit.Conn{served, waiting} {
+		c.SetInUse(true)
+		c.BeginWait()
+	}
+	served.EndWait()
+	p.connect("probe", "192.0.2.1").SetInUse(true)
+	p.connect("other proxy", "10.9.0.1")
+	p.wantClosed("waiting", "other proxy")
+}
+
+func TestSet_EvictsStalledWrite(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, connlimit.Limits{Total: 1, StalledWrite: time.Second})
+		server, _ := net.Pipe()
+		stalled := p.set.Add(server)
+		stalled.SetInUse(true)
+		go func() { _, _ = stalled.Write([]byte("unread")) }()
+		synctest.Wait()
+		p.connect("early", "192.0.2.1")
+		time.Sleep(time.Second)
+		p.connect("late", "192.0.2.1")
+		p.wantClosed("early")
+	})
 }

@@ -59,7 +59,8 @@ func (s *DeviceService) BindDevice(
 
 // RefreshDevice issues the next key of a device-bound session, or returns a challenge if the proof signs no valid one.
 // The device's signature authenticates the call. The current key stays valid until its own expiry. CodeUnauthenticated:
-// the session is gone or not bound, or the proof is from another device.
+// the session is gone or not bound, or the proof is from another device. CodeThrottled: the user requests new keys too
+// often.
 func (s *DeviceService) RefreshDevice(
 	ctx context.Context, c contract.Call, p contract.DeviceProof,
 ) (contract.DeviceResponse, error) {
@@ -81,6 +82,9 @@ func (s *DeviceService) RefreshDevice(
 	}
 	if !isRefreshChallenge(challenge, device.Secret, device.ID, device.Key, core.Time(s.core.NowMS())) {
 		return s.challengeResponse(device), nil // the previous response may have been lost
+	}
+	if err := s.keyRate.takeForUser(device.User); err != nil {
+		return contract.DeviceResponse{}, err
 	}
 	format := s.fsm.LoginPolicySettings(device.User, device.Policy).KeyFormat
 	successor, err := session.NewKeyFor(device.User, format, s.random)
@@ -152,6 +156,7 @@ type DeviceService struct {
 	fsm          *fsm.Machine
 	sealing      *sealing.Keyring
 	responses    *responder
+	keyRate      *keyRateLimiter
 	deviceCookie time.Duration
 	random       io.Reader
 	logger       *slog.Logger

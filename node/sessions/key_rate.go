@@ -30,11 +30,17 @@ type keyRateLimiter struct {
 	prunedAt   time.Duration
 }
 
-// take counts a new key for the target's user, or returns CodeThrottled. Calls by services and admins for another
-// session are not counted.
+// take is takeForUser for the target's user. Calls by services and admins for another session are not counted.
 func (l *keyRateLimiter) take(t *access.Target) error {
-	user := t.Session().User
-	if t.ServiceCaller() != nil || l.allow(user) {
+	if t.ServiceCaller() != nil {
+		return nil
+	}
+	return l.takeForUser(t.Session().User)
+}
+
+// takeForUser counts a new key for a user, or returns CodeThrottled.
+func (l *keyRateLimiter) takeForUser(user string) error {
+	if l.allow(user) {
 		return nil
 	}
 	l.log.Log(l.logger, slog.LevelWarn, "throttled", "throttled a user who requests new keys too often",

@@ -89,7 +89,7 @@ func New(c Config) *Sessions {
 		},
 		DeviceService: &DeviceService{
 			core: c.Core, fsm: c.FSM, sealing: c.Sealing, responses: responses, deviceCookie: c.DeviceCookie, random: c.Random,
-			logger: c.Logger,
+			keyRate: keyRate, logger: c.Logger,
 		},
 		ListService: &ListService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, owner: c.Owner},
 		RevocationService: &RevocationService{

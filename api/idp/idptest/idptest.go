@@ -32,6 +32,7 @@ type Behaviour struct {
 	FailingPath    string         // returns 503; "/" = all paths
 	NoRefreshToken bool
 	ForgeSignature bool
+	BeforeResponse func(*http.Request) // may block; it runs concurrently
 }
 
 // Provider is a running provider. Its methods are safe for concurrent use.
@@ -92,6 +93,12 @@ func (p *Provider) LogoutToken() string {
 }
 
 func (p *Provider) serve(w http.ResponseWriter, r *http.Request) {
+	p.mu.Lock()
+	before := p.BeforeResponse
+	p.mu.Unlock()
+	if before != nil {
+		before(r)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	status, body := http.StatusOK, any(p.Claims)

@@ -58,6 +58,7 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 	if !counted { // no body
 		return nil
 	}
+	defer waitForClient(r)()
 	held.beginWaitingForClient(false)
 	defer held.endWaitingForClient()
 	b := (*buffer)[:0]
@@ -105,6 +106,7 @@ func RequireNoBody(r *http.Request) error {
 		return nil
 	}
 	if r.ContentLength < 0 { // it may be empty
+		defer waitForClient(r)()
 		held.beginWaitingForClient(false)
 		defer held.endWaitingForClient()
 		if !held.tryGrow(estimateHeaderBytes(r)) {

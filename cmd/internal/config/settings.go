@@ -121,8 +121,8 @@ func (l *loader) apiSettings() []Setting {
 				"lowers the limit, and logs that, if it lacks the file descriptors or 256 KiB of memory per connection."},
 		{Key: "api.max_connections_per_network", Default: strconv.Itoa(a.MaxConnectionsPerNetwork),
 			value: intRangeParser(0, 1_000_000).bindTo(&a.MaxConnectionsPerNetwork),
-			Help: "Maximum number of connections from one subnet (IPv4 /24, IPv6 /48). `api.trusted_proxies` are exempt. " +
-				"0: unlimited."},
+			Help: "Maximum number of connections from one subnet (IPv4 /24, IPv6 /48). `api.trusted_proxies` and " +
+				"authenticated Redis connections are exempt. 0: unlimited."},
 		{Key: "api.cookie.name", DevDefault: "session",
 			value: stringParser().withValidation(skipEmptyString(checkCookieName)).bindTo(&a.CookieName),
 			Help:  "Also accept session keys from the cookie with this name, prefixed with `__Host-`. Default: no cookies."},

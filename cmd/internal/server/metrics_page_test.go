@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -30,7 +31,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// firstScrape returns /metrics of a new server with one application and no other requests.
+// firstScrape returns /metrics of a new server with one connected application and no other requests.
 func firstScrape(t *testing.T, backend string) string {
 	t.Helper()
 	return scrapeWith(t, backend, nil)
@@ -48,7 +49,7 @@ func scrapeWith(t *testing.T, backend string, settings map[string]string) string
 		"webhook.url": "http://127.0.0.1:1/", "webhook.secret_file": secret,
 		"node.data_dir": dir, "api.listen": "127.0.0.1:0", "api.drain_delay": "0s", "storage.type": backend,
 		"audit.file": filepath.Join(dir, "audit.log"), "protocols.netx": "true",
-		"protocols.redis.listen": "127.0.0.1:0", "protocols.sentinel.listen": "127.0.0.1:0",
+		"protocols.redis.listen": testutil.ReserveAddress(t), "protocols.sentinel.listen": "127.0.0.1:0",
 	}
 	if backend == config.BackendRaft {
 		flags["peer.listen"], flags["gossip.listen"] = "127.0.0.1:0", "127.0.0.1:0"
@@ -69,10 +70,11 @@ func scrapeWith(t *testing.T, backend string, settings map[string]string) string
 			t.Error(err)
 		}
 	})
-	addApplication(t, s, c.Socket)
-	scheme := "http://"
-	if settings["api.tls.cert_file"] != "" {
-		scheme = "https://"
+	key := addApplication(t, s, c.Socket)
+	scheme := "https://"
+	if settings["api.tls.cert_file"] == "" {
+		scheme = "http://"
+		connectApplication(t, flags["protocols.redis.listen"], key)
 	}
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, scheme+s.Address()+"/metrics", nil)
 	if err != nil {
@@ -93,7 +95,20 @@ func scrapeWith(t *testing.T, backend string, settings map[string]string) string
 	return string(text)
 }
 
-func addApplication(t *testing.T, s *server.Server, socket string) {
+func connectApplication(t *testing.T, address string, key session.Key) {
+	t.Helper()
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	fmt.Fprintf(conn, "AUTH %s\r\n", key.Reveal())
+	if reply, err := bufio.NewReader(conn).ReadString('\n'); reply != "+OK\r\n" {
+		t.Fatalf("AUTH: got %q, %v", reply, err)
+	}
+}
+
+func addApplication(t *testing.T, s *server.Server, socket string) session.Key {
 	t.Helper()
 	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
 	operator, err := client.New(client.Config{Socket: socket})
@@ -101,9 +116,11 @@ func addApplication(t *testing.T, s *server.Server, socket string) {
 		t.Fatal(err)
 	}
 	defer operator.Close()
-	if _, err := operator.CreateApplication(t.Context(), session.Application{Name: "shop"}); err != nil {
+	created, err := operator.CreateApplication(t.Context(), session.Application{Name: "shop"})
+	if err != nil {
 		t.Fatal(err)
 	}
+	return created.Key
 }
 
 // storeScrape is like firstScrape, for a node with an external store.

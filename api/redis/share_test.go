@@ -1,0 +1,70 @@
+package redis_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/api/redis"
+)
+
+// fourteenConnections leaves room for two more connections before AUTH. All clients are in one subnet.
+func fourteenConnections(c *redis.Config) { c.MaxConnections, c.MaxConnectionsPerNetwork = 16, 8 }
+
+// wantExceeded checks an application's count in hydrastore_redis_quota_exceeded_total.
+func (h *fixture) wantExceeded(application, quota string, want float64) {
+	h.t.Helper()
+	families, _ := h.metrics.Gather()
+	got := -1.0
+	for _, f := range families {
+		for _, m := range f.Metric {
+			if f.GetName() == "hydrastore_redis_quota_exceeded_total" &&
+				m.Label[0].GetValue() == application && m.Label[1].GetValue() == quota {
+				got = m.Counter.GetValue()
+			}
+		}
+	}
+	if got != want {
+		h.t.Errorf("%s exceeded its %s %v times, want %v", application, quota, got, want)
+	}
+}
+
+func TestConnections_LargestApplicationMakesRoom(t *testing.T) {
+	t.Parallel()
+	h := start(t, fourteenConnections)
+	blog := h.otherApplication()
+	oldest := blog.open()
+	var hogs []*wire
+	for range 13 {
+		hogs = append(hogs, h.open())
+	}
+	hogs[0].play("+PONG", "PING")
+	for _, idlest := range hogs[1:5] {
+		blog.open().play("+OK", "SET k v")
+		idlest.expect(closed)
+	}
+	h.open().play("+PONG", "PING") // the largest application replaces its own
+	hogs[5].expect(closed)
+	for _, w := range append(hogs[6:], hogs[0], oldest) {
+		w.play("+PONG", "PING")
+	}
+	h.wantExceeded("shop", "connections", 5)
+	h.wantExceeded("blog", "connections", 0)
+	if log := h.log.String(); !strings.Contains(log, "application=shop connections=13") {
+		t.Errorf("the log does not name the application:\n%s", log)
+	}
+}
+
+func TestConnections_ClientWithoutKeyClosesNoApplication(t *testing.T) {
+	t.Parallel()
+	h := start(t, fourteenConnections)
+	var pool []*wire
+	for range 14 {
+		pool = append(pool, h.open())
+	}
+	for range 20 {
+		h.dial().play("-NOAUTH …", "PING")
+	}
+	for _, w := range pool {
+		w.play("+PONG", "PING")
+	}
+}
