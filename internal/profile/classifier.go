@@ -131,10 +131,16 @@ func (c *SessionKeyClassifier) ExtractOwner(content RedisKeyContent) SessionOwne
 	if c.rules == nil {
 		return SessionOwner{Kind: Anonymous}
 	}
-	if d, ok := c.rules.decodeContent(content); ok {
-		return d.owner()
+	content = content.withDefaultBudget()
+	d, ok := c.rules.decodeContent(content)
+	if !ok {
+		return SessionOwner{Kind: Unreadable}
 	}
-	return SessionOwner{Kind: Unreadable}
+	owner := d.owner()
+	if content.budget.Exhausted() {
+		return SessionOwner{Kind: Unreadable}
+	}
+	return owner
 }
 
 // DetectProfile returns the built-in profile of the framework that wrote a key. It returns nil if the framework is
@@ -162,6 +168,7 @@ func (c *SessionKeyClassifier) bestMatchingProfile(
 	if !matches(builtin().keys) && !matches(c.own) {
 		return nil
 	}
+	content = content.withDefaultBudget()
 	var top int
 	for _, r := range c.candidates {
 		switch rank := c.profileMatchScore(r, matches); {
@@ -171,6 +178,9 @@ func (c *SessionKeyClassifier) bestMatchingProfile(
 		default:
 			best, top = r.profile, rank
 		}
+	}
+	if content.budget.Exhausted() {
+		return nil
 	}
 	return best
 }

@@ -1,10 +1,12 @@
 package profile
 
 import (
+	"context"
 	"iter"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/profile/payload"
 )
 
 // RedisKeyContent is the value of a key, or the part of it that a command writes.
@@ -14,6 +16,30 @@ type RedisKeyContent struct {
 	stored  keyspace.Value // a whole hash
 	written []string       // or alternating fields and values
 	deleted []string       // or fields
+
+	budget *payload.Budget // nil = one of MaxDecodeBytes
+}
+
+// Budgets for decoding.
+const (
+	// SmallDecodeBytes is cheap enough for every request at once. It covers about 7,000 serialized values.
+	SmallDecodeBytes = 512 << 10
+	// MaxDecodeBytes is the most for one value. It covers about 450,000 serialized values.
+	MaxDecodeBytes = 32 << 20
+)
+
+// WithBudget returns content whose decoding is charged to b. If that exhausts b, the content is unreadable and matches
+// no profile.
+func (c RedisKeyContent) WithBudget(b *payload.Budget) RedisKeyContent {
+	c.budget = b
+	return c
+}
+
+func (c RedisKeyContent) withDefaultBudget() RedisKeyContent {
+	if c.budget == nil {
+		c.budget = payload.NewBudget(context.Background(), MaxDecodeBytes)
+	}
+	return c
 }
 
 // ContentFromCommand returns what a command stores under a key. command is lower case, and args start at that key. ok

@@ -3,6 +3,7 @@ package profile_test
 import (
 	"bytes"
 	"compress/zlib"
+	"context"
 	"encoding/gob"
 	"encoding/hex"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
+	"github.com/hydrastore/hydrastore/internal/profile/payload"
 )
 
 const anonymous, unreadable, unchanged = "", "(unreadable)", "(unchanged)"
@@ -224,12 +226,12 @@ func TestOwner_LargeAndDeepValues(t *testing.T) {
 		"long JSON":    {"json", `{"a":[` + r("1,", size/2) + `1],"u":42}`, "42", 1},
 		"deep msgpack": {"msgpack", "\x82\xa1a" + r("\x91", deep) + "\x01\xa1u*", "42", 1},
 		"deep PHP":     {"php-session", "a|" + r("a:1:{i:0;", deep) + "N;" + r("}", deep) + "u|i:42;", "42", 16},
-		"long PHP":     {"php-session", "a|a:500000:{" + r("i:1;i:1;", 500_000) + "}u|i:42;", "42", 80},
+		"long PHP":     {"php-session", "a|a:450000:{" + r("i:1;i:1;", 450_000) + "}u|i:42;", "42", 80},
 		"deep igbinary": {"igbinary", igbinary + r("\x14\x01\x0d", deep) + "\x00\x11\x01u\x06*",
 			"42", 16},
 		"deep Marshal": {"marshal", "\x04\x08{\x070" + r("[\x06", deep) + "0:\x06ui/", "42", 16},
 		"deep gob":     {"gob", gobbed(t, map[any]any{"a": nested, "u": 42}), "42", 1},
-		"long pickle":  {"pickle", "\x80\x04}(N]" + r("("+r("]\x94", 1000)+"e", 2000) + "\x8c\x01uK*u.", "42", 256},
+		"long pickle":  {"pickle", "\x80\x04}(N]" + r("("+r("]\x94", 1000)+"e", 200) + "\x8c\x01uK*u.", "42", 32},
 		"compressed":   {"zlib json", deflate(`{"a":"` + r("a", size) + `","u":42}`), "42", 32},
 
 		"too deep":       {"php", r("a:1:{i:0;", 100_001) + "N;" + r("}", 100_001), unreadable, 32}, // PHP rejects it, too
@@ -251,6 +253,60 @@ func TestOwner_LargeAndDeepValues(t *testing.T) {
 		if got != test.want || used >= test.maxMiB {
 			t.Errorf("%s: got %q with %d MiB, want %q with less than %d", name, got, used, test.want, test.maxMiB)
 		}
+	}
+}
+
+// Each value holds far more objects than its budget allows, in the cheapest form that its format has.
+func TestOwner_StaysWithinBudget(t *testing.T) {
+	const budgetBytes, n = 1 << 20, 400_000
+	const maxAllocated = 4 * budgetBytes // including the garbage of growing slices
+	r := strings.Repeat
+	const java = "\xac\xed\x00\x05ur\x00\x02[L12345678\x02\x00\x00xp\x7f\xff\xff\xff"
+	values := map[string][]string{
+		"json":          {"{" + r(`"u":1,`, n) + `"u":1}`},
+		"devalue":       {"[" + r("1,", n) + "1]"},
+		"msgpack":       {"\xdf\x00\x06\x1a\x80" + r("\xa1u\x01", n)},
+		"pickle":        {"\x80\x04" + r("]", n) + ".", "\x80\x04N" + r("\x94", n) + "."},
+		"php":           {"a:400000:{" + r("i:0;a:0:{}", n/2), r("a:1:{i:0;", n/4)},
+		"php-session":   {r("u|N;", n)},
+		"igbinary":      {"\x00\x00\x00\x02\x16\xff\xff\xff\xff" + r("\x11\x00\x14\x00", n)},
+		"marshal":       {"\x04\x08[\x04\xff\xff\xff\x7f" + r("[\x00", n), "\x04\x08" + r("[\x06", n)},
+		"rails-cache":   {"\x01" + deflate("\x04\x08[\x04\xff\xff\xff\x7f"+r("[\x00", n))},
+		"storable":      {"\x05\x0b\x02\xff\xff\xff\xff" + r("\x05", n), "\x05\x0b" + r("\x04", n)},
+		"java":          {java + r("t\x00\x00", n)},
+		"gob":           {"\x01\x01\x03\x02\xfd\x06\x1a\x80" + r("\x00", n), "\x01\x01" + r("\x01\x00", n)},
+		"scs":           {"\x01\x01\x03\x02\xfd\x06\x1a\x80" + r("\x00", n)},
+		"zlib text":     {deflate(r("a", 8<<20))},
+		"base64 text":   {r("a", 3<<20)},
+		"django-signed": {r("a", 3<<20) + ":time:signature"},
+	}
+	for encoding, all := range values {
+		c := classifier(t, profile.Options{Source: `{name: a, keys: ["{id}"], user: [u], encodings: [` + encoding + `]}`})
+		for i, value := range all {
+			budget := payload.NewBudget(t.Context(), budgetBytes)
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			got := describe(c.ExtractOwner(set(value).WithBudget(budget)))
+			runtime.ReadMemStats(&after)
+			allocated := after.TotalAlloc - before.TotalAlloc
+			t.Logf("%s %d: %d KiB", encoding, i, allocated>>10)
+			if got != unreadable || !budget.Exhausted() || allocated > maxAllocated {
+				t.Errorf("%s %d: got %q with %d KiB; budget exhausted: %v", encoding, i, got, allocated>>10, budget.Exhausted())
+			}
+		}
+	}
+}
+
+func TestOwner_StopsAtDeadline(t *testing.T) {
+	t.Parallel()
+	c := classifier(t, profile.Options{Source: `{name: a, keys: ["{id}"], user: [u], encodings: [php-session]}`})
+	content := set(strings.Repeat("a|N;", 10_000) + "u|i:42;")
+	ctx, cancel := context.WithCancel(t.Context())
+	for _, want := range []string{"42", unreadable} {
+		if got := describe(c.ExtractOwner(content.WithBudget(payload.NewBudget(ctx, profile.MaxDecodeBytes)))); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		cancel()
 	}
 }
 

@@ -101,12 +101,13 @@ type decodedSession struct {
 	root    any
 }
 
-// decodeContent reports false if the content does not have the profile's type and encoding.
+// decodeContent reports false if the content does not have the profile's type and encoding. The content must have a
+// budget.
 func (r *sessionParsingRules) decodeContent(content RedisKeyContent) (decodedSession, bool) {
 	if content.kind.String() != r.profile.file.Type {
 		return decodedSession{}, false
 	}
-	d := decodedSession{sessionParsingRules: r, content: content, reader: payload.NewReader(r.filter)}
+	d := decodedSession{sessionParsingRules: r, content: content, reader: payload.NewReader(r.filter, content.budget)}
 	if content.kind == keyspace.TypeHash {
 		d.root = d.reader.DecodeHash(content.fields())
 	} else {

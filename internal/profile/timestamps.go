@@ -1,11 +1,13 @@
 package profile
 
 import (
+	"context"
 	"encoding/binary"
 	"strconv"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/profile/payload"
 )
 
 // TimestampChange is a timestamp that differs between two serialized values. Old and New are its bytes at Offset, and
@@ -45,13 +47,14 @@ func (c *SessionKeyClassifier) TimestampChanges(field, before, after string) (ch
 }
 
 // readTimestamps returns the text at each timestamp path, "" where there is not exactly one. It returns nil if the
-// value cannot be decoded.
+// value cannot be decoded within SmallDecodeBytes.
 func (r *sessionParsingRules) readTimestamps(field, text string) []string {
 	content := RedisKeyContent{kind: keyspace.TypeString, text: text}
 	if r.profile.file.Type == "hash" {
 		content = RedisKeyContent{kind: keyspace.TypeHash, written: []string{field, text}}
 	}
-	d, ok := r.decodeContent(content)
+	budget := payload.NewBudget(context.Background(), SmallDecodeBytes)
+	d, ok := r.decodeContent(content.WithBudget(budget))
 	if !ok {
 		return nil
 	}
@@ -60,6 +63,9 @@ func (r *sessionParsingRules) readTimestamps(field, text string) []string {
 		if found := d.reader.Find(d.root, path); len(found) == 1 {
 			all[i], _ = found[0].(string)
 		}
+	}
+	if budget.Exhausted() {
+		return nil
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -21,8 +22,9 @@ const errTransactionTooLarge keyspace.Error = keyspace.CodeTooLarge + " the comm
 type commandEncoder struct {
 	*authenticatedApp
 	*sessionKeyClassifier
-	loaded []*fsmpb.LoadedSession
-	bytes  int // encoded so far
+	loaded  []*fsmpb.LoadedSession
+	decoder valueDecoder // required for commands that write values
+	bytes   int          // encoded so far
 }
 
 func (k *authenticatedApp) newEncoder(loaded []*fsmpb.LoadedSession) (commandEncoder, error) {
@@ -111,14 +113,17 @@ func (e *commandEncoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Comma
 		op.Args[i] = []byte(key)
 		content, written := profile.ContentFromCommand(command.Name, args[i:])
 		if written && p == nil {
-			if detected := e.DetectProfile(args[i], content); detected != nil {
-				return frameworkDetectedError{e.settings, detected.Name}
+			if err := e.detectFramework(args[i], content); err != nil {
+				return err
 			}
 		}
 		if !written || !isSession {
 			continue
 		}
-		hint := e.parseSessionOwner(content)
+		hint, err := e.parseSessionOwner(&e.decoder, content)
+		if err != nil {
+			return err
+		}
 		hint.Arg = uint32(i)
 		op.Hints = append(op.Hints, hint)
 		if p != nil && p.OwnConnection {
@@ -126,6 +131,20 @@ func (e *commandEncoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Comma
 		}
 	}
 	return nil
+}
+
+// detectFramework returns a frameworkDetectedError if a key reveals the application's framework.
+func (e *commandEncoder) detectFramework(name string, content profile.RedisKeyContent) error {
+	var detected *profile.Profile
+	classifier := e.sessionKeyClassifier
+	err := e.decoder.decode(content, func(c profile.RedisKeyContent) { detected = classifier.DetectProfile(name, c) })
+	switch {
+	case errors.Is(err, errValueTooComplex): // a smaller value will reveal it
+		return nil
+	case err != nil || detected == nil:
+		return err
+	}
+	return frameworkDetectedError{e.settings, detected.Name}
 }
 
 func (e *commandEncoder) seqOfPreviouslyReadSession(db uint32, key string) uint64 {

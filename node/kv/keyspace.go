@@ -80,6 +80,7 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction
 	if err != nil {
 		return failedOutcomes(err, 1)
 	}
+	e.decoder = c.service.newValueDecoder(ctx, c.name)
 	if hasScript(pipeline[0]) {
 		return c.runScripts(ctx, e, pipeline)
 	}

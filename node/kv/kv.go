@@ -40,6 +40,7 @@ type Service struct {
 	applicationKeys appKeyTouchSchedule
 	incidents       unreplicatedIncidentCounts
 	scriptQueues    scriptQueues
+	decodeSlots     *fairqueue.Semaphore
 	compiled        scriptCache
 	scriptClock     scriptClock
 	recentReads     recentReads
@@ -50,6 +51,7 @@ type Service struct {
 func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
+		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

@@ -50,9 +50,20 @@ func (s *Service) classifierOf(settings *fsm.AppSettings) (*sessionKeyClassifier
 }
 
 // parseSessionOwner parses a session's value and returns the user that it names, plus the framework's traits, for the
-// state machine.
-func (c *sessionKeyClassifier) parseSessionOwner(content profile.RedisKeyContent) *fsmpb.OwnerHint {
-	owner, hint := c.ExtractOwner(content), &fsmpb.OwnerHint{}
+// state machine. Errors: those of valueDecoder.decode.
+func (c *sessionKeyClassifier) parseSessionOwner(
+	d *valueDecoder, content profile.RedisKeyContent,
+) (*fsmpb.OwnerHint, error) {
+	var owner profile.SessionOwner
+	err := d.decode(content, func(bounded profile.RedisKeyContent) { owner = c.ExtractOwner(bounded) })
+	if err != nil {
+		return nil, err
+	}
+	return c.ownerHint(owner), nil
+}
+
+func (c *sessionKeyClassifier) ownerHint(owner profile.SessionOwner) *fsmpb.OwnerHint {
+	hint := &fsmpb.OwnerHint{}
 	switch owner.Kind {
 	case profile.Unchanged:
 		return &fsmpb.OwnerHint{Partial: true, FreshIds: c.Profile().FreshIDs}

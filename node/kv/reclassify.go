@@ -120,7 +120,7 @@ func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Op
 		}
 		key = fsm.EncodeSessionKey(fsm.HashKeyName(&c.settings.Salt, name), prefix)
 	}
-	hint := c.parseSessionOwner(profile.ContentFromValue(k.Value))
+	hint := c.ownerHint(c.ExtractOwner(profile.ContentFromValue(k.Value)))
 	if wasSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
 		return nil
 	}

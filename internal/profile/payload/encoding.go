@@ -89,6 +89,9 @@ func decodeBase64(s *inputCursor) any {
 	if strings.ContainsAny(s.rest, "-_") {
 		encoding = base64.RawURLEncoding
 	}
+	if !s.budget.charge(len(s.rest) * 3 / 2) { // the decoded bytes, and their copy as a string
+		return UnreadableValue{}
+	}
 	plain, err := encoding.DecodeString(strings.TrimRight(s.takeRest(), "=\r\n"))
 	if err != nil {
 		s.markDecodingFailed()
@@ -109,9 +112,11 @@ func (r *Reader) inflate(in io.Reader, err error) any {
 		return UnreadableValue{}
 	}
 	var out strings.Builder
-	_, err = io.CopyBuffer(&out, io.LimitReader(in, int64(maxInflatedBytes-r.inflated+1)), make([]byte, 4096))
+	const windowBytes, copies = 48 << 10, 2 // the decompressor's state; out holds two buffers while it grows
+	limit := min(maxInflatedBytes-r.inflated, r.budget.Remaining()/copies)
+	_, err = io.CopyBuffer(&out, io.LimitReader(in, int64(limit+1)), make([]byte, 4096))
 	r.inflated += out.Len()
-	if err != nil || r.inflated > maxInflatedBytes {
+	if !r.budget.charge(windowBytes+copies*out.Len()) || err != nil || r.inflated > maxInflatedBytes {
 		return UnreadableValue{}
 	}
 	r.work += workPerByte * out.Len()

@@ -71,7 +71,10 @@ func (r *gobReader) readTypeID() int64 {
 	id := r.readInt()
 	for ; id < 0; id = r.readInt() {
 		for kind := range r.fieldNumbers() {
-			r.types[-id] = r.readTypeDefinition(kind)
+			r.budget.charge(valueBytes) // for the entry of the map
+			if r.enforceDecodingLimits(0) {
+				r.types[-id] = r.readTypeDefinition(kind)
+			}
 		}
 		r.readUint() // the length of the next message
 	}
@@ -85,7 +88,7 @@ func (r *gobReader) readTypeDefinition(kind uint64) *gobType {
 		case field == 1:
 			r.readNameAndTypeID()
 		case kind == gobStruct:
-			for n := r.readUint(); n > 0 && !r.failed; n-- {
+			for n := r.readUint(); n > 0 && r.enforceDecodingLimits(0); n-- {
 				t.fields = append(t.fields, r.readNameAndTypeID())
 			}
 		case kind == gobMap && field == 2:

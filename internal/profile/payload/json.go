@@ -41,7 +41,7 @@ func jsonMembers(s *inputCursor) iter.Seq2[any, string] {
 	return func(yield func(any, string) bool) {
 		end := s.takeByte() + 2 // in ASCII, for both kinds of brackets
 		s.rest = strings.TrimLeft(s.rest, jsonSpace)
-		for first := true; !s.failed && s.peek() != end; first = false {
+		for first := true; !s.failed && !s.budget.Exhausted() && s.peek() != end; first = false {
 			if !first {
 				s.expect(",")
 			}
@@ -116,7 +116,9 @@ func decodeDevalueJSON(s *inputCursor) any {
 	}
 	var table devalueFlatArray
 	for _, raw := range jsonMembers(s) {
-		table = append(table, raw)
+		if s.enforceDecodingLimits(0) {
+			table = append(table, raw)
+		}
 	}
 	return s.runDecoders("0", table.decodeIndexReference, table.decodeValue)
 }

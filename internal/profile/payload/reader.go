@@ -67,13 +67,17 @@ func IsEmpty(value any) bool {
 // Reader reads one stored value. It is not safe for concurrent use.
 type Reader struct {
 	filter   *MemberFilter
+	budget   *Budget
 	work     int // that remains
+	deepest  int // the greatest depth of nesting that has been charged
 	inflated int
 	nested   map[*member]any // decoded strings
 }
 
 // NewReader returns a reader that keeps the members which pass the filter.
-func NewReader(filter *MemberFilter) *Reader { return &Reader{filter: filter, work: minWork} }
+func NewReader(filter *MemberFilter, budget *Budget) *Reader {
+	return &Reader{filter: filter, budget: budget, work: minWork}
+}
 
 // DecodeString decodes a Redis string.
 func (r *Reader) DecodeString(text string, encoding DecoderChains) any {
@@ -150,13 +154,13 @@ func (r *Reader) decodeMember(m *member, encoding DecoderChains) any {
 
 func (r *Reader) spendDecodingBudget(work int) bool {
 	r.work -= work
-	return r.work >= 0
+	return r.budget.charge((work+workPerCharge-1)/workPerCharge) && r.work >= 0
 }
 
 // putMember sets a member of o, unless its name is not a string or no path can select it.
 func (r *Reader) putMember(o *object, name, value any) {
 	o.nonEmpty = true
-	if name, ok := name.(string); ok && len(name) <= maxNameBytes && r.filter.allows(name) {
+	if name, ok := name.(string); ok && len(name) <= maxNameBytes && r.filter.allows(name) && r.budget.charge(memberBytes) {
 		o.last = &member{name, value, o.last}
 	}
 }

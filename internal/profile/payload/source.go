@@ -14,9 +14,11 @@ func (c *inputCursor) markDecodingFailed() {
 	c.rest, c.failed = "", true
 }
 
-// enforceDecodingLimits charges one value to the decoding work limit and checks the nesting depth. It reports whether
-// decoding may continue.
+// enforceDecodingLimits charges one value to the work limit and the budget, and checks the nesting depth. It reports
+// whether decoding may continue.
 func (c *inputCursor) enforceDecodingLimits(depth int) bool {
+	c.budget.charge(valueBytes + levelBytes*max(0, depth-c.deepest))
+	c.deepest = max(c.deepest, depth)
 	if !c.spendDecodingBudget(1) || depth > maxDepth {
 		c.markDecodingFailed()
 	}

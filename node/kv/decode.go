@@ -1,0 +1,63 @@
+package kv
+
+import (
+	"context"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/profile"
+	"github.com/hydrastore/hydrastore/internal/profile/payload"
+)
+
+// maxLargeDecodes is how many values a node decodes at once beyond profile.SmallDecodeBytes. One application gets half.
+const maxLargeDecodes = 2
+
+const errValueTooComplex keyspace.Error = keyspace.CodeTooLarge +
+	" decoding the session value needs more than 32 MiB; store less in the session"
+
+// valueDecoder bounds the decoding of session values for one request. A few compressed bytes can stand for millions of
+// objects, so the size of a request says nothing about this cost. It is not safe for concurrent use.
+type valueDecoder struct {
+	ctx         context.Context // of the request
+	slots       *fairqueue.Semaphore
+	application string
+	allowance   int // bytes that the request may still decode without a slot
+}
+
+func (s *Service) newValueDecoder(ctx context.Context, application string) valueDecoder {
+	return valueDecoder{ctx: ctx, slots: s.decodeSlots, application: application, allowance: profile.SmallDecodeBytes}
+}
+
+// decode calls read with content, within the request's allowance. If that does not suffice, it waits for a slot and
+// calls read again, so that waiting requests hold no decoded objects. After an error, the caller must discard the
+// results of read. Errors: errValueTooComplex, CodeOverloaded.
+func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile.RedisKeyContent)) error {
+	budget := payload.NewBudget(d.ctx, d.allowance)
+	read(content.WithBudget(budget))
+	d.allowance = budget.Remaining()
+	if !budget.Exhausted() {
+		return nil
+	}
+	release, err := d.slots.Acquire(d.ctx, d.application)
+	if err != nil {
+		return err
+	}
+	defer release()
+	budget = payload.NewBudget(d.ctx, profile.MaxDecodeBytes)
+	done := make(chan struct{})
+	go func() { // a deeply nested value grows the stack, which a connection's goroutine would keep
+		defer close(done)
+		read(content.WithBudget(budget))
+	}()
+	<-done
+	switch {
+	case d.ctx.Err() != nil:
+		return fairqueue.ErrOverloaded(largeDecodes)
+	case budget.Exhausted():
+		return errValueTooComplex
+	}
+	return nil
+}
+
+// largeDecodes names the work of Service.decodeSlots in errors.
+const largeDecodes = "large session values"

@@ -1,0 +1,18 @@
+package kv
+
+import (
+	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
+)
+
+// HoldDecodeSlot takes a slot for large values, as a connection of k's application does while it decodes one.
+func HoldDecodeSlot(t *testing.T, k contract.Keyspace) (release func()) {
+	t.Helper()
+	c := k.(*connKeyspace)
+	release, err := c.service.decodeSlots.Acquire(t.Context(), c.name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return release
+}
