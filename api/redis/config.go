@@ -41,7 +41,7 @@ type Config struct {
 	// and WriteTimeout a write to a client that does not read. Defaults 10 s, 15 s, 30 s.
 	LoginTimeout, ReadTimeout, WriteTimeout time.Duration
 	// RequestTimeout bounds each call of the service, which may have a shorter one. Default 4 s, so that the
-	// error arrives before the 5 s timeout of client libraries.
+	// error arrives before the 5 s timeout of client libraries. The service waits longer for a pop that it has sent.
 	RequestTimeout time.Duration
 	// IdleTimeout closes connections that send no commands. Default 0 = never, as in Redis: some libraries fail the first
 	// request after such a close.

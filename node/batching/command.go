@@ -1,6 +1,7 @@
 package batching
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -55,22 +56,38 @@ func (p *pendingCommand) isTooLate(now time.Time, needed time.Duration) bool {
 // abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.
 const abandonGrace = 50 * time.Millisecond
 
-// resultAfterCancel returns the result for a caller whose context is done. It waits briefly, because an in-flight
-// command may turn out not to have reached the leader, which turns "unknown" into "not executed".
-func (p *pendingCommand) resultAfterCancel() (*fsmpb.Result, uint64, error) {
+type outcomeWaitKey struct{}
+
+// WithOutcomeWait makes a Submit with the returned context wait up to limit longer for a command that has been sent
+// when the context ends, but not beyond contract.DeliveryDone. A command that has not been sent is still withdrawn.
+func WithOutcomeWait(ctx context.Context, limit time.Duration) context.Context {
+	return context.WithValue(ctx, outcomeWaitKey{}, limit)
+}
+
+// resultAfterCancel returns the result for a caller whose context is done. It waits at least briefly, because an
+// in-flight command may turn out not to have reached the leader, which turns "unknown" into "not executed".
+func (p *pendingCommand) resultAfterCancel(ctx context.Context) (*fsmpb.Result, uint64, error) {
+	limit, _ := ctx.Value(outcomeWaitKey{}).(time.Duration)
+	start, stopped := time.Now(), contract.DeliveryDone(ctx)
 	poll := time.NewTicker(abandonGrace / 10)
 	defer poll.Stop()
-	for end := time.Now().Add(abandonGrace); ; {
+	for {
 		if p.stage.CompareAndSwap(stageQueued, stageWithdrawn) {
 			return nil, 0, contract.ErrNoQuorum()
 		}
 		select {
 		case out := <-p.done:
 			return out.result, out.index, out.err
+		case <-stopped:
+			limit, stopped = 0, nil
 		case <-poll.C:
 		}
-		if time.Now().After(end) && p.stage.CompareAndSwap(stageSent, stageAbandoned) {
+		waited := time.Since(start)
+		if waited > max(limit, abandonGrace) && p.stage.CompareAndSwap(stageSent, stageAbandoned) {
 			return nil, 0, contract.ErrOutcomeUnknown()
+		}
+		if waited > abandonGrace {
+			poll.Reset(abandonGrace)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Re
 		return out.result, out.index, out.err
 	case <-ctx.Done():
 		o.dequeue(item)
-		return p.resultAfterCancel()
+		return p.resultAfterCancel(ctx)
 	}
 }
 

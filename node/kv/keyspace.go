@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/node/batching"
 )
 
 // Limits on how many pipelined transactions, and how many bytes, are combined into one log command.
@@ -200,6 +201,9 @@ func (k *authenticatedApp) submitTransactions(
 	ctx context.Context, batch []*fsmpb.Transaction, ticket uint64,
 ) (outcomes []fsm.TxOutcome, next uint64) {
 	s := k.service
+	if slices.ContainsFunc(batch, repliesWithOnlyCopy) {
+		ctx = batching.WithOutcomeWait(ctx, onlyCopyWait)
+	}
 	result, index, err := s.core.Submit(ctx, k.transactCommand(&fsmpb.Transact{Transactions: batch, Ticket: ticket}))
 	if len(batch) > 1 && errors.Is(err, contract.ErrNoSpace) { // a deletion must not fail with the writes around it
 		return k.submitTransactions(ctx, batch[:1], ticket)

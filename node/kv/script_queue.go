@@ -190,7 +190,7 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 		}
 	}
 	// the batch serves several clients, so no single one may cancel it
-	ctx, cancel := k.service.core.WithTimeout(context.Background())
+	ctx, cancel := k.service.core.WithTimeout(context.WithoutCancel(jobs[0].ctx))
 	defer cancel()
 	more, ticket := k.submitTransactions(ctx, batch[len(outcomes):], ticket)
 	return append(outcomes, more...), ticket
