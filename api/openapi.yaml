@@ -1788,7 +1788,9 @@ components:
 
   headers:
     Index:
-      description: The log index of the write, or an index that the read has seen. Use it as `min_index`.
+      description: |
+        A log index that includes the write and all data in the response. A read with it as `min_index` returns nothing
+        older.
       schema: {type: string, example: "1:4711"}
     ETag:
       description: The version of the resource. Use it as `If-Match`.

@@ -57,10 +57,9 @@ func (s *SearchService) SearchUsers(
 		}
 		defer done()
 	}
-	list := session.UserList{ResponseMeta: s.core.ResponseMetaForRead(c, caller.ReadPoint())}
-	list.Node = s.owner
+	var list session.UserList
 	isMatch, scanned := newUserMatcher(f), ""
-	for u := range s.accountsAfter(string(after)) {
+	for u := range s.accountsAfter(string(after), limit) {
 		matches := isMatch(u)
 		pageIsFull := matches && len(list.Items) == limit
 		timedOut := scanned != "" && ctx.Err() != nil
@@ -73,6 +72,8 @@ func (s *SearchService) SearchUsers(
 			list.Items = append(list.Items, u)
 		}
 	}
+	list.ResponseMeta = s.core.ResponseMetaForRead(c, caller.ReadPoint())
+	list.Node = s.owner
 	return list, nil
 }
 
@@ -89,9 +90,9 @@ func newUserMatcher(f contract.UserFilter) func(session.User) bool {
 }
 
 // accountsAfter yields the accounts whose names sort after the given one. It reads them in batches, so that a long scan
-// does not block apply.
-func (s *SearchService) accountsAfter(name string) iter.Seq[session.User] {
-	const batch = session.DefaultPageSize + 1
+// does not block apply. The first pageSize accounts, and whether there are more, are of one moment.
+func (s *SearchService) accountsAfter(name string, pageSize int) iter.Seq[session.User] {
+	batch := max(pageSize, session.DefaultPageSize) + 1
 	return func(yield func(session.User) bool) {
 		for {
 			records := s.fsm.ListUsers(name, batch)
@@ -122,7 +123,7 @@ func (s *SearchService) ListGroups(ctx context.Context, c contract.Call) (list c
 	}
 	defer done()
 	members := map[string]int{}
-	for u := range s.accountsAfter("") {
+	for u := range s.accountsAfter("", session.DefaultPageSize) {
 		if err := ctx.Err(); err != nil {
 			return list, contract.AsError("list groups", err)
 		}

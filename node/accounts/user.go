@@ -164,7 +164,7 @@ func (s *UserService) readUserOnceApplied(ctx context.Context, name string, inde
 	if !ok {
 		return session.UserResult{}, contract.ErrNoSuchUser()
 	}
-	result := session.UserResult{User: record.User, ResponseMeta: s.core.ResponseMetaForWrite(index)}
+	result := session.UserResult{User: record.User, ResponseMeta: s.core.ResponseMetaForState(index)}
 	result.Node = s.owner
 	return result, nil
 }

@@ -46,6 +46,6 @@ func (s *PolicyService) PatchLimits(
 		return session.ClusterLimitsResult{}, contract.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	return session.ClusterLimitsResult{
-		ClusterLimits: s.fsm.Limits(), ResponseMeta: s.core.ResponseMetaForWrite(index),
+		ClusterLimits: s.fsm.Limits(), ResponseMeta: s.core.ResponseMetaForState(index),
 	}, nil
 }

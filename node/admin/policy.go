@@ -41,15 +41,17 @@ func (s *PolicyService) GetPolicy(ctx context.Context, c contract.Call, name str
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
-	return s.currentPolicy(name, s.core.ResponseMetaForRead(c, p.ReadPoint()))
+	result, err := s.currentPolicy(name)
+	result.ResponseMeta = s.core.ResponseMetaForRead(c, p.ReadPoint())
+	return result, err
 }
 
-func (s *PolicyService) currentPolicy(name string, m session.ResponseMeta) (session.PolicyResult, error) {
+func (s *PolicyService) currentPolicy(name string) (session.PolicyResult, error) {
 	policy, ok := s.fsm.Policy(name)
 	if !ok {
 		return session.PolicyResult{}, contract.ErrNoSuchPolicy()
 	}
-	return session.PolicyResult{Policy: policy, ResponseMeta: m}, nil
+	return session.PolicyResult{Policy: policy}, nil
 }
 
 // PutPolicy creates or replaces a policy; nil fields of ch take their defaults. It requires role admin. Errors:
@@ -92,7 +94,7 @@ func (s *PolicyService) changePolicy(
 		return session.PolicyResult{}, err
 	}
 	if mode == fsmpb.PutPolicy_MODE_MERGE {
-		current, err := s.currentPolicy(base.Name, session.ResponseMeta{})
+		current, err := s.currentPolicy(base.Name)
 		if err != nil {
 			return session.PolicyResult{}, err
 		}
@@ -120,7 +122,9 @@ func (s *PolicyService) changePolicy(
 	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.PolicyResult{}, contract.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
-	return s.currentPolicy(base.Name, s.core.ResponseMetaForWrite(index))
+	result, err := s.currentPolicy(base.Name)
+	result.ResponseMeta = s.core.ResponseMetaForState(index)
+	return result, err
 }
 
 // DeletePolicy deletes a policy. It requires role admin.

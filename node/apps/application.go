@@ -159,7 +159,7 @@ func (s *ApplicationService) put(
 	}
 	s.kv.AwaitReclassification(ctx, a.Name)
 	a, err = s.current(a.Name)
-	return a, s.core.ResponseMetaForWrite(index), err
+	return a, s.core.ResponseMetaForState(index), err
 }
 
 // ensurePolicy creates the default policy for applications if it does not exist.

@@ -120,7 +120,7 @@ func (s *AttributeService) patchLocal(
 	if _, exists := s.fsm.SessionByID(r.ID); !exists {
 		s.local.drop(r.ID)
 	}
-	return s.responses.checkResultWithSealed(r, s.core.ResponseMetaForWrite(index), t.MayReadSealed())
+	return s.responses.checkResultWithSealed(r, s.core.ResponseMetaForState(index), t.MayReadSealed())
 }
 
 // hasLocalAttributes reports whether the target session's attributes are node-local. For an unknown session it first

@@ -41,8 +41,8 @@ func (s *CheckService) check(ctx context.Context, c contract.Call, touch bool) (
 	if err := checkAuthAge(c, t, s.fsm); err != nil {
 		return session.CheckResult{}, err
 	}
-	meta := s.core.ResponseMetaForRead(c, t.Caller().ReadPoint())
 	if !touch || !t.Caller().CountsAsUse() {
+		meta := s.core.ResponseMetaForRead(c, t.Caller().ReadPoint())
 		return s.responses.checkResultWithSealed(*t.Session(), meta, t.MayReadSealed())
 	}
 	return s.touch(ctx, t, false)

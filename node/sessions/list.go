@@ -22,9 +22,9 @@ type ListService struct {
 }
 
 // ListSessions returns one page of the active sessions that match f, in creation order or, with p.Newest, in reverse. A
-// caller without contract.ScopeRead must set f.User to its own user (otherwise CodeForbidden). A page may be short if
-// the request times out; only an empty NextCursor marks the last page. A cursor of the other order, or of another
-// node's local sessions, is CodeInvalid.
+// caller without contract.ScopeRead must set f.User to its own user (otherwise CodeForbidden). A page describes one
+// moment. It may be short if sessions end meanwhile or the request times out; only an empty NextCursor marks the last
+// page. A cursor of the other order, or of another node's local sessions, is CodeInvalid.
 func (s *ListService) ListSessions(
 	ctx context.Context, c contract.Call, f session.Filter, p session.PageRequest,
 ) (session.SessionList, error) {
@@ -68,22 +68,19 @@ func (s *ListService) list(
 		}
 		defer free()
 	}
-	last := s.fsm.LastSessionSeq()
-	source := scan.For(s.fsm, f, p.Newest)
-	if !withAnonymous {
-		source = source.WithoutAnonymous()
-	}
-	records, next, done := scan.Sessions(ctx, source, f, after, last, limit)
+	page := scan.Page(ctx, s.fsm, scan.PageRequest{
+		Filter: f, Newest: p.Newest, FromSeq: after, Limit: limit, WithAnonymous: withAnonymous,
+	})
 	list := session.SessionList{
-		Items: make([]session.Session, len(records)), ResponseMeta: s.core.ResponseMetaForRead(c, caller.ReadPoint()),
+		Items: make([]session.Session, len(page.Items)), ResponseMeta: s.core.ResponseMetaForRead(c, caller.ReadPoint()),
 	}
 	list.Node = s.owner
 	now := s.core.NowMS()
-	for i, r := range records {
+	for i, r := range page.Items {
 		list.Items[i] = toSession(r, now)
 	}
-	if !done {
-		list.NextCursor = s.encodeCursor(next, p.Newest)
+	if !page.Done {
+		list.NextCursor = s.encodeCursor(page.NextSeq, p.Newest)
 	}
 	return list, nil
 }

@@ -19,14 +19,14 @@ func (s *AttributeService) Preferences(ctx context.Context, c contract.Call) (co
 	if err != nil {
 		return contract.Preferences{}, err
 	}
-	meta := s.core.ResponseMetaForRead(c, t.Caller().ReadPoint())
 	values := plainAttributes(s.fsm.Preferences(t.Session().User))
+	meta := s.core.ResponseMetaForRead(c, t.Caller().ReadPoint())
 	if t.Caller().CountsAsUse() {
 		_, index, err := s.authorizer.Touch(ctx, t, false)
 		if err != nil {
 			return contract.Preferences{}, err
 		}
-		meta = s.core.ResponseMetaForWrite(index)
+		meta = s.core.ResponseMetaForState(index)
 	}
 	return contract.Preferences{Values: values, ResponseMeta: meta}, nil
 }

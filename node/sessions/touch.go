@@ -27,7 +27,7 @@ func (s *CheckService) touch(ctx context.Context, t *access.Target, tickle bool)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.responses.checkResultWithSealed(r, s.core.ResponseMetaForWrite(index), t.MayReadSealed())
+	return s.responses.checkResultWithSealed(r, s.core.ResponseMetaForState(index), t.MayReadSealed())
 }
 
 // FlushTouches replicates the touches that this node has acknowledged, without waiting for their next batch. It does

@@ -171,13 +171,19 @@ func (c *Core) parseIndexToken(token session.LogPosition) (uint64, error) {
 	return index, nil
 }
 
-// ResponseMetaForRead returns the response metadata of a read.
+// ResponseMetaForRead returns the response metadata of a read. Call it after reading: see ResponseMetaForState.
 func (c *Core) ResponseMetaForRead(call contract.Call, p ReadPoint) session.ResponseMeta {
-	m := session.ResponseMeta{Index: c.encodeIndexToken(p.Index), Age: -1}
+	m := c.ResponseMetaForState(p.Index)
 	if call.Consistency == contract.Local || call.MinIndex != "" {
 		m.Age = p.Age
 	}
 	return m
+}
+
+// ResponseMetaForState returns the response metadata for data that the caller has read from the state machine at index
+// or later. Call it after reading. Its index then covers that data, so a min_index read with it returns nothing older.
+func (c *Core) ResponseMetaForState(index uint64) session.ResponseMeta {
+	return c.ResponseMetaForWrite(max(index, c.fsm.Index()))
 }
 
 // ResponseMetaForWrite returns the response metadata of a write.

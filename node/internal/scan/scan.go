@@ -19,13 +19,11 @@ type Lister func(
 	f session.Filter, from, last uint64, limit, budget int,
 ) (part []fsm.SessionRecord, next uint64, done bool)
 
-// WithoutAnonymous returns list without anonymous sessions.
-func (list Lister) WithoutAnonymous() Lister {
+// keeping returns list without the sessions that keep rejects.
+func (list Lister) keeping(keep func(fsm.SessionRecord) bool) Lister {
 	return func(f session.Filter, from, last uint64, limit, budget int) ([]fsm.SessionRecord, uint64, bool) {
 		part, next, done := list(f, from, last, limit, budget)
-		return slices.DeleteFunc(part, func(r fsm.SessionRecord) bool {
-			return r.Anonymous || username.IsAnonymousOwner(r.User)
-		}), next, done
+		return slices.DeleteFunc(part, func(r fsm.SessionRecord) bool { return !keep(r) }), next, done
 	}
 }
 
@@ -52,4 +50,30 @@ func Sessions(
 		found = append(found, part...)
 	}
 	return found, next, done
+}
+
+// PageRequest selects a page of the sessions that this node serves.
+type PageRequest struct {
+	Filter        session.Filter
+	Newest        bool
+	FromSeq       uint64 // the cursor; 0 = the start
+	Limit         int
+	WithAnonymous bool
+}
+
+// Page scans for a page in bounded steps, and returns it as it is at one moment.
+func Page(ctx context.Context, m *fsm.Machine, r PageRequest) fsm.SessionPage {
+	scan := fsm.PageScan{
+		Filter: r.Filter, Newest: r.Newest, FromSeq: r.FromSeq, MaxSeq: m.LastSessionSeq(), Limit: r.Limit,
+		Keep: func(s fsm.SessionRecord) bool {
+			return r.WithAnonymous || (!s.Anonymous && !username.IsAnonymousOwner(s.User))
+		},
+	}
+	if scan.MaxSeq == 0 { // there has never been a session, and a Lister would take 0 for no bound
+		return fsm.SessionPage{Done: true}
+	}
+	list := For(m, r.Filter, r.Newest).keeping(scan.Keep)
+	var found fsm.SessionPage
+	found.Items, found.NextSeq, found.Done = Sessions(ctx, list, r.Filter, r.FromSeq, scan.MaxSeq, r.Limit)
+	return m.ConfirmPage(scan, found)
 }
