@@ -131,8 +131,12 @@ func (h *keyHistory) awaitProgress() {
 
 // application returns a function that connects to a node.
 func (c *testCluster) application(t *testing.T) (connect func(node int) contract.Keyspace) {
+	return c.namedApplication(t, "a")
+}
+
+func (c *testCluster) namedApplication(t *testing.T, name string) (connect func(node int) contract.Keyspace) {
 	created, err := c.nodes[0].CreateApplication(t.Context(), contract.Call{Operator: true},
-		session.Application{Name: "a", UserField: "user"})
+		session.Application{Name: name, UserField: "user"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,10 +149,13 @@ func (c *testCluster) application(t *testing.T) (connect func(node int) contract
 	}
 }
 
-// Leaders are partitioned, and every second one is also stopped without a handover and restarted.
 func TestKeyspace_Linearizable(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, nil)
+	startCluster(t, 3, nil).checkKeyspaceLinearizable(t)
+}
+
+// Leaders are partitioned, and every second one is also stopped without a handover and restarted.
+func (c *testCluster) checkKeyspaceLinearizable(t *testing.T) {
 	connect := c.application(t)
 	h := &keyHistory{
 		t: t, began: time.Now(), conns: []contract.Keyspace{connect(0), connect(1), connect(2)},

@@ -80,15 +80,20 @@ func sessionModel() porcupine.Model {
 // G2 and G3: random checks, patches and logouts on all nodes are linearizable while leaders are partitioned and healed.
 func TestSessions_Linearizable(t *testing.T) {
 	t.Parallel()
-	const sessions, clients = 24, 9
-	rounds := testutil.Count(2, 4)
-	c := startCluster(t, 3, func(_ int, config *node.Config) {
-		p := contract.DefaultPolicy()
-		p.Name, p.AttributesWrite = "register", session.WriteByBearer
-		config.Policies = append(config.Policies, p)
-	})
+	c := startCluster(t, 3, func(_ int, config *node.Config) { withRegisterPolicy(config) })
+	c.checkSessionsLinearizable(t, c.createRegisters(t))
+}
+
+func withRegisterPolicy(config *node.Config) {
+	p := contract.DefaultPolicy()
+	p.Name, p.AttributesWrite = "register", session.WriteByBearer
+	config.Policies = append(config.Policies, p)
+}
+
+// createRegisters returns the keys of sessions whose attribute "v" their bearers may write.
+func (c *testCluster) createRegisters(t *testing.T) []session.Key {
 	app := c.service(0)
-	keys := make([]session.Key, sessions)
+	keys := make([]session.Key, 24)
 	for i := range keys {
 		issued, err := c.nodes[i%3].Login(t.Context(), app, session.Login{
 			User: "ada", Trusted: true, Policy: "register", Attributes: session.Attributes{"v": []byte("0")},
@@ -98,6 +103,12 @@ func TestSessions_Linearizable(t *testing.T) {
 		}
 		keys[i] = issued.Key
 	}
+	return keys
+}
+
+func (c *testCluster) checkSessionsLinearizable(t *testing.T, keys []session.Key) {
+	const clients = 9
+	rounds := testutil.Count(2, 4)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 
@@ -116,7 +127,7 @@ func TestSessions_Linearizable(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, uint64(client)))
 		work.Go(func() {
 			for n := 1; ctx.Err() == nil; n++ {
-				in := operation{session: random.IntN(sessions), kind: "check", value: client*1_000_000 + n}
+				in := operation{session: random.IntN(len(keys)), kind: "check", value: client*1_000_000 + n}
 				switch share := random.IntN(300); {
 				case share == 0:
 					in.kind = "logout"
@@ -188,6 +199,7 @@ func (c *testCluster) perform(
 	case session.CodeUnauthenticated:
 		return observation{}, "done"
 	case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded:
+		time.Sleep(10 * time.Millisecond) // a client's backoff
 		return observation{}, "dropped"
 	default:
 		if in.kind == "check" {
