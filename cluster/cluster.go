@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -49,7 +50,7 @@ type Cluster struct {
 	notifications *transport.LeadershipNotifier // set with raft
 	gossip        atomic.Pointer[gossip.Pool]   // nil before bootstrap
 	ready         chan struct{}                 // closed when raft is set
-	diskFree      atomic.Pointer[uint64]        // free bytes at the last measurement; nil if unknown
+	diskSpace     atomic.Pointer[storage.Space] // at the last measurement; nil if unknown
 
 	joined   atomic.Bool // this node entered the configuration since it started
 	voting   atomic.Bool // the leader has confirmed this node's vote; see IsConfirmedVoter
@@ -58,6 +59,12 @@ type Cluster struct {
 	proposals     inFlightOperations // pending futures
 	changes       chan struct{}      // membership lock
 	stuckTransfer stuckTransferDetector
+
+	pendingProposals atomic.Int64 // entries passed to Raft whose outcome is not known yet
+	appending        busyMeter
+	stalledFor       atomic.Int64 // a time.Duration; see StalledFor
+	yields           atomic.Uint64
+	yieldedAt        atomic.Pointer[time.Time] // nil if this node has never yielded for lack of progress
 
 	ctx         context.Context // canceled when the node closes
 	cancel      context.CancelFunc
@@ -107,6 +114,7 @@ func (c *Cluster) open(sm StateMachine) error {
 		Dir: c.cfg.Dir, LogStore: c.cfg.LogStore, WriteTimeout: c.cfg.WriteTimeout, SnapshotRetain: c.cfg.SnapshotRetain,
 		SnapshotBytes: c.cfg.SnapshotBytes, SnapshotCommands: c.cfg.SnapshotCommands, TrailingBytes: c.cfg.TrailingBytes,
 		Fatal: c.failFatally, Logger: c.log, Faults: c.cfg.Faults.Disk, Keys: c.cfg.EncryptionKeys,
+		FreeBytes: c.cfg.Faults.FreeBytes,
 	}); err != nil {
 		return err
 	}
@@ -258,6 +266,9 @@ func (c *Cluster) ClusterID() string { return c.identity.get().ClusterID }
 
 // PeerAddress returns the advertised address of the peer port.
 func (c *Cluster) PeerAddress() string { return c.link.Addr() }
+
+// WaitReason returns Status().Reason. Unlike Status, it never waits for the disk.
+func (c *Cluster) WaitReason() string { return c.reason.get() }
 
 // Ready is closed when this node belongs to a cluster and runs Raft.
 func (c *Cluster) Ready() <-chan struct{} { return c.ready }

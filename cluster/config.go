@@ -129,6 +129,10 @@ type Config struct {
 	// SnapshotRetain is how many snapshots are kept. Default 2.
 	SnapshotRetain int
 
+	// SnapshotVerifyInterval is how often the newest snapshot is read to check its checksum. A damaged one is replaced
+	// from memory. Default 10 min.
+	SnapshotVerifyInterval time.Duration
+
 	// TrailingBytes is how much log is retained before a snapshot, so that a briefly disconnected follower can catch up
 	// without one. Default 32 MiB.
 	TrailingBytes uint64
@@ -144,6 +148,10 @@ type Config struct {
 	// failed or hung, or Raft is stuck. The process must exit; until then nothing is applied or proposed. Required.
 	Fatal func(error)
 
+	// HasQueuedEntries reports whether the application, on the leader, has entries that it has not proposed yet. A leader
+	// that then applies nothing is stalled, and yields. It must not block or take locks. It may be nil.
+	HasQueuedEntries func() bool
+
 	// Logger receives operational messages. Default: slog.Default().
 	Logger *slog.Logger
 
@@ -154,21 +162,22 @@ type Config struct {
 // DefaultConfig returns the defaults documented in Config.
 func DefaultConfig() Config {
 	return Config{
-		ClusterName:      "hydrastore",
-		PeerListen:       "127.0.0.1:8701",
-		GossipListen:     "127.0.0.1:8702",
-		BootstrapExpect:  1,
-		ElectionTimeout:  500 * time.Millisecond,
-		CommitTimeout:    50 * time.Millisecond,
-		EnqueueTimeout:   time.Second,
-		LogStore:         storage.LogStoreBoltDB,
-		WriteTimeout:     10 * time.Second,
-		SnapshotBytes:    64 << 20,
-		SnapshotCommands: 1_000_000,
-		SnapshotRetain:   2,
-		TrailingBytes:    32 << 20,
-		PromoteAfter:     5 * time.Second,
-		DeadAfter:        72 * time.Hour,
+		ClusterName:            "hydrastore",
+		PeerListen:             "127.0.0.1:8701",
+		GossipListen:           "127.0.0.1:8702",
+		BootstrapExpect:        1,
+		ElectionTimeout:        500 * time.Millisecond,
+		CommitTimeout:          50 * time.Millisecond,
+		EnqueueTimeout:         time.Second,
+		LogStore:               storage.LogStoreBoltDB,
+		WriteTimeout:           10 * time.Second,
+		SnapshotBytes:          64 << 20,
+		SnapshotCommands:       1_000_000,
+		SnapshotRetain:         2,
+		SnapshotVerifyInterval: 10 * time.Minute,
+		TrailingBytes:          32 << 20,
+		PromoteAfter:           5 * time.Second,
+		DeadAfter:              72 * time.Hour,
 	}
 }
 
@@ -254,6 +263,9 @@ func (c Config) validateDurations(report func(string, ...any)) {
 	}
 	if c.SnapshotBytes == 0 || c.SnapshotCommands == 0 {
 		report("snapshot thresholds: must be positive")
+	}
+	if c.SnapshotVerifyInterval <= 0 {
+		report("snapshot verification interval: must be positive")
 	}
 	if c.SnapshotRetain < 1 {
 		report("snapshots kept: %d, at least 1", c.SnapshotRetain)

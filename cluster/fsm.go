@@ -24,7 +24,7 @@ var errHalted = errors.New("the state machine has failed on this node")
 // raftFSM adapts the StateMachine to Raft. It applies the cluster's internal entries, forwards the rest, tracks the
 // applied index (including configuration entries) and adds a header to snapshots.
 //
-// Raft calls its methods on one goroutine. Other goroutines access only halted and configIndex.
+// Raft calls its methods on one goroutine. Other goroutines access only halted, busy and configIndex.
 type raftFSM struct {
 	sm          StateMachine
 	self        string
@@ -44,6 +44,7 @@ type raftFSM struct {
 	// configIndex is the index of the last applied configuration, or of a later snapshot that includes it.
 	configIndex atomic.Uint64
 
+	busy   busyMeter // of applying entries and restoring snapshots
 	halted atomic.Bool
 	index  uint64 // of the last applied entry
 	term   uint64
@@ -61,6 +62,8 @@ func (f *raftFSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0
 // Entries up to the applied index are skipped: after installing a snapshot older than the current state, Raft resends
 // the entries that follow it.
 func (f *raftFSM) ApplyBatch(logs []*raft.Log) []any {
+	f.busy.begin()
+	defer f.busy.end()
 	if f.beforeApply != nil {
 		f.beforeApply()
 	}
@@ -184,6 +187,8 @@ func (f *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
 // Restore installs a snapshot unless it is older than the current state. Raft may install one whose entries are all
 // applied already, and readers must not see the state go backward.
 func (f *raftFSM) Restore(source io.ReadCloser) error {
+	f.busy.begin()
+	defer f.busy.end()
 	h, err := readHeader(source)
 	if err != nil {
 		return err

@@ -3,15 +3,11 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // A disk can hang for seconds and then recover, blocking Raft's main loop meanwhile. A leader would keep sending
-// heartbeats but accept no writes until WriteTimeout stops the process. It therefore sends TimeoutNow to another voter,
-// which does not involve the main loop.
+// heartbeats but accept no writes until WriteTimeout stops the process. It therefore yields.
 
 const (
 	// diskPollInterval is how often a node checks for a hung write.
@@ -57,51 +53,7 @@ func (c *Cluster) watchHungDisk(ctx context.Context) {
 			c.log.Info("the disk has recovered", "dir", c.cfg.Dir)
 		}
 		if hung = err != nil; hung {
-			c.yieldLeadership(ctx)
+			c.yieldLeadership(ctx, c.pickNextLeader(c.voterIDs()), "the disk is hung")
 		}
 	}
-}
-
-// yieldLeadership makes another voter start an election, if this node is the leader and no later term exists.
-func (c *Cluster) yieldLeadership(ctx context.Context) {
-	r := c.raft.Load()
-	if r.State() != raft.Leader || c.anyVoterHasHigherTerm(ctx) {
-		return
-	}
-	id := c.pickNextLeader(c.voterIDs())
-	s, member := c.raftServer(id)
-	if !member {
-		return
-	}
-	c.log.Warn("transferring leadership because the disk is hung", "member", id)
-	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.NodeID())}
-	if err := c.transport.TimeoutNow(s.ID, s.Address, &raft.TimeoutNowRequest{RPCHeader: from},
-		new(raft.TimeoutNowResponse)); err != nil {
-		c.log.Warn("the successor is not responding; retrying", "member", id, "error", err)
-	}
-	select { // wait for the election
-	case <-time.After(c.cfg.ElectionTimeout):
-	case <-ctx.Done():
-	}
-}
-
-// anyVoterHasHigherTerm reports whether any voter is in a later term than this node.
-func (c *Cluster) anyVoterHasHigherTerm(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.ElectionTimeout)
-	defer cancel()
-	term := c.Term()
-	voters := slices.DeleteFunc(c.voterIDs(), func(id string) bool { return id == c.NodeID() })
-	later := make(chan bool, len(voters))
-	for _, id := range voters {
-		go func() {
-			other, err := c.queryTerm(ctx, id)
-			later <- err == nil && other > term
-		}()
-	}
-	for range voters {
-		if <-later {
-			return true
-		}
-	}
-	return false
 }

@@ -63,10 +63,12 @@ func (c *Cluster) propose(entry []byte) *Proposal {
 		return failedProposal(wrapError(CodeNotLeader, ErrClosed, "propose"))
 	}
 	p := &Proposal{done: make(chan struct{})}
+	c.pendingProposals.Add(1)
 	future := r.Apply(entry, c.cfg.EnqueueTimeout)
 	go func() {
 		defer c.proposals.finish()
 		p.err = proposalError(future)
+		c.pendingProposals.Add(-1)
 		p.index = future.Index()
 		c.detectStuckLeadershipTransfer(p.err)
 		close(p.done)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
@@ -21,6 +22,8 @@ const (
 	minRaftTimeout = 2 * time.Second
 	// snapshotPollInterval is how often the log's growth is checked.
 	snapshotPollInterval = time.Second
+	// maxSnapshotRetryDelay bounds the backoff after a failed snapshot, each of which may write nearly the whole state.
+	maxSnapshotRetryDelay = 30 * time.Second
 	// establishRetry is the delay between a new leader's attempts to commit the entry that announces its leadership.
 	establishRetry = 20 * time.Millisecond
 )
@@ -45,11 +48,11 @@ func (c *Cluster) startRaft() error {
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(rc, c.fsm, tr.WithParallelAppend(c.store.LogStore()), c.store.StableStore(),
-		c.store.SnapshotStore(), tr)
+	r, err := c.newRaft(rc)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
+	c.measureDiskSpace() // before the first write is accepted
 	c.raft.Store(r)
 	if c.ctx.Err() != nil { // Shutdown may have missed this instance
 		return errors.Join(ErrClosed, c.stopRaft())
@@ -67,11 +70,24 @@ func (c *Cluster) startRaft() error {
 	close(c.ready)
 	c.goBackground(c.watchLeadership)
 	c.goBackground(c.watchHungDisk)
+	c.goBackground(c.watchProgress)
 	c.goBackground(c.watchDiskSpace)
 	c.goBackground(c.announceLoop)
 	c.goBackground(c.snapshotLoop)
 	c.goBackground(c.stopWhenRemoved)
 	return nil
+}
+
+// newRaft restores the newest snapshot and starts Raft. raft.NewRaft panics if it cannot read an entry between that
+// snapshot and the end of the log. It has started no goroutine by then.
+func (c *Cluster) newRaft(rc *raft.Config) (r *raft.Raft, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = storage.NewDamagedError(c.cfg.Dir, fmt.Errorf("read the snapshot and the log after it: %v", cause))
+		}
+	}()
+	log := c.transport.WithParallelAppend(meteredLog{c.store.LogStore(), &c.appending})
+	return raft.NewRaft(rc, c.fsm, log, c.store.StableStore(), c.store.SnapshotStore(), c.transport)
 }
 
 // isLeaderOfPeer reports whether this node is the leader in term and id is a member. It is a
@@ -162,13 +178,18 @@ func (c *Cluster) onCommitted(index uint64) {
 	}
 }
 
-// snapshotLoop takes a snapshot whenever the log has grown enough.
+// snapshotLoop takes a snapshot whenever the log has grown enough or the newest one is damaged.
 func (c *Cluster) snapshotLoop(ctx context.Context) {
-	tick := time.NewTicker(snapshotPollInterval)
-	defer tick.Stop()
+	verify := time.NewTicker(c.cfg.SnapshotVerifyInterval)
+	defer verify.Stop()
+	delay := snapshotPollInterval
+	poll := time.NewTicker(delay)
+	defer poll.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-poll.C:
+		case <-verify.C:
+			c.store.VerifySnapshot()
 		case <-ctx.Done():
 			return
 		}
@@ -177,7 +198,29 @@ func (c *Cluster) snapshotLoop(ctx context.Context) {
 		}
 		if err := c.Snapshot(ctx); err != nil && ctx.Err() == nil {
 			c.log.Warn("snapshot failed, so the log on disk keeps growing; retrying", "dir", c.cfg.Dir, "error", err)
+			delay = min(2*delay, maxSnapshotRetryDelay)
+		} else {
+			delay = snapshotPollInterval
 		}
+		poll.Reset(delay)
+	}
+}
+
+// replaceDamagedSnapshot verifies the newest snapshot, and replaces it if it is damaged. A shutdown is the last chance
+// to do so.
+func (c *Cluster) replaceDamagedSnapshot(ctx context.Context) {
+	if ctx.Err() != nil || c.raft.Load() == nil {
+		return
+	}
+	err := c.runInBackgroundAndWait(ctx, func() error {
+		c.store.VerifySnapshot()
+		return nil
+	})
+	if err != nil || !c.store.SnapshotTrigger().IsNewestSnapshotDamaged() {
+		return
+	}
+	if err := c.Snapshot(ctx); err != nil {
+		c.log.Error("stopping with a damaged snapshot; this node may have to be replaced", "dir", c.cfg.Dir, "error", err)
 	}
 }
 

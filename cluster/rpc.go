@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 	"google.golang.org/protobuf/proto"
@@ -145,10 +146,15 @@ func (c *Cluster) serveRaftStats(context.Context, link.Identity, *clusterpb.Stat
 	if r == nil {
 		return nil, ErrNoCluster
 	}
+	return c.raftStats(r), nil
+}
+
+func (c *Cluster) raftStats(r *raft.Raft) *clusterpb.Stats {
 	index, term := lastLogPosition(r)
 	return &clusterpb.Stats{
 		Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.load(), Draining: c.draining.Load(),
-	}, nil
+		BusyUs: (c.appending.total() + c.fsm.busy.total()).Microseconds(), Yielded: c.hasYieldedRecently(),
+	}
 }
 
 // queryRaftStats returns the stats of a member, which may be this node.

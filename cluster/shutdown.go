@@ -23,8 +23,9 @@ const (
 func (c *Cluster) Drain() { c.draining.Store(true) }
 
 // Shutdown stops this node gracefully: it leaves the configuration if Config.LeaveOnShutdown is set, transfers
-// leadership, leaves gossip, stops Raft, and closes the peer port and the stores. ctx limits the graceful part; the
-// rest always runs and takes a few seconds at most. Later calls wait for the first and return its result.
+// leadership, replaces a damaged snapshot, leaves gossip, stops Raft, and closes the peer port and the stores. ctx
+// limits the graceful part; the rest always runs and takes a few seconds at most. Later calls wait for the first and
+// return its result.
 func (c *Cluster) Shutdown(ctx context.Context) error {
 	c.closing.Do(func() {
 		defer close(c.closed)
@@ -33,6 +34,7 @@ func (c *Cluster) Shutdown(ctx context.Context) error {
 			c.leave(ctx)
 		}
 		c.resignLeadership(ctx)
+		c.replaceDamagedSnapshot(ctx)
 		c.closeErr = c.close(ctx)
 	})
 	<-c.closed

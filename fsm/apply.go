@@ -93,7 +93,7 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 					results[i].Rejection = errorToRejection(err)
 				}
 			}
-			m.phase.Store(uint32(stateOf(m).migration.phase))
+			m.publishSummary()
 		})
 		commands, results = commands[n:], results[n:]
 	}

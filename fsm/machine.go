@@ -50,7 +50,7 @@ type Machine struct {
 	awaited          func(term uint64, origin string, incarnation uint64) bool
 	self             func() string
 	observers        observers
-	phase            atomic.Uint32 // copy of state.migration.phase for lock-free reads
+	summary          atomic.Pointer[Summary]
 }
 
 // stateOf returns the state of m. No field or method of Machine names that type, because the compiler instantiates
@@ -76,6 +76,7 @@ func New(o Options) *Machine {
 		m.observers.events = &eventRecorder{}
 	}
 	m.current = newState(m.seed, m.observers)
+	m.publishSummary()
 	return m
 }
 
@@ -104,10 +105,9 @@ func (m *Machine) FormatLevel() uint32 {
 	return withReadLock(m, func(s *state) uint32 { return s.level })
 }
 
-// RestoreGeneration returns the history number, which starts at 1 and increases with each restore.
-func (m *Machine) RestoreGeneration() uint64 {
-	return withReadLock(m, func(s *state) uint64 { return s.history })
-}
+// RestoreGeneration returns the history number, which starts at 1 and increases with each restore. It takes no
+// lock.
+func (m *Machine) RestoreGeneration() uint64 { return m.summary.Load().RestoreGeneration }
 
 // LastSessionSeq returns the sequence number of the newest session. Passing it to ListSessions as maxSeq limits a paged
 // listing to the sessions that existed when it began.

@@ -88,7 +88,7 @@ const RestoreOrigin = "backup "
 func IsRestore(m MigrationStatus) bool { return strings.HasPrefix(m.Origin, RestoreOrigin) }
 
 // MigrationPhase returns MigrationStatus().Phase without locking.
-func (m *Machine) MigrationPhase() MigrationPhase { return MigrationPhase(m.phase.Load()) }
+func (m *Machine) MigrationPhase() MigrationPhase { return m.summary.Load().Migration.Phase }
 
 // isServing reports whether the cluster is serving. Otherwise only migration commands change it, and nothing expires.
 func (m *migrationState) isServing() bool { return m.phase == PhaseOpen }

@@ -28,7 +28,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	m.withWriteLock(func() {
 		m.current = b.state
-		m.phase.Store(uint32(b.migration.phase))
+		m.publishSummary()
 		m.restores++
 		m.observers.listeners.NotifyGap()
 	})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -334,6 +335,36 @@ func TestAudit_SnapshotLeavesOneGap(t *testing.T) {
 				len(whole),
 			)
 		}
+	}
+}
+
+// Standard output is a pipe that is not read for a while. Logins continue, and a gap counts the missing ones.
+func TestAudit_BlockedOutputLeavesGap(t *testing.T) {
+	t.Parallel()
+	r, w := io.Pipe()
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		config.Audit = audit.Config{File: audit.Stdout, Output: w, QueueLines: 32}
+	})
+	defer r.Close()
+	const logins = 100
+	for range logins {
+		if _, err := c.nodes[0].Login(t.Context(), operator, session.Login{User: "ada", Trusted: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var written uint64
+	var l auditLine
+	for lines := json.NewDecoder(r); l.Event != "gap"; {
+		if l.Event == "login" {
+			written++
+		}
+		l = auditLine{}
+		if err := lines.Decode(&l); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if l.Reason != "queue_full" || written+l.Count != logins {
+		t.Errorf("%d of %d logins were written, and then %+v", written, logins, l)
 	}
 }
 

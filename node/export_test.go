@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // Internals exposed to this package's external tests.
@@ -56,3 +58,10 @@ func (n *Node) LocalAttributes() int {
 // ReplicatedMS returns this node's replicated clock.
 func (n *Node) ReplicatedMS() int64 { return n.fsm.ClockMS() }
 func (n *Node) SessionCount() int   { return n.fsm.Stats().Sessions }
+
+// OnKeyspaceEvent calls f for each event of an application, on the apply goroutine and with the state locked.
+func (n *Node) OnKeyspaceEvent(application string, f func()) {
+	n.fsm.AddKeyspaceListener(application, fsm.KeyspaceListener{
+		Receive: func(contract.KeyspaceEvent) { f() }, KeyName: func(key string) string { return key },
+	})
+}

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -95,4 +96,72 @@ func TestFullDisk_RedisClientsLogOut(t *testing.T) {
 	if err != nil || len(left.Items) != 1 {
 		t.Errorf("the user has %d sessions (%v), want 1", len(left.Items), err)
 	}
+}
+
+// Equal disks fill together. The cluster rejects new data at every node once no quorum has space, also after a restart.
+func TestFullDisk_QuorumRejectsNewData(t *testing.T) {
+	t.Parallel()
+	const full, empty = 60 << 20, 1 << 30
+	var free [3]atomic.Uint64
+	for i := range free {
+		free[i].Store(empty)
+	}
+	c := startCluster(t, 3, func(i int, config *node.Config) { config.Cluster.Faults.FreeBytes = free[i].Load })
+	logIn := func(i int) (session.Key, error) {
+		issued, err := c.nodes[i].Login(t.Context(), operator, session.Login{User: "ada", Trusted: true})
+		return issued.Key, err
+	}
+	awaitLogin := func(i int) (key session.Key) {
+		t.Helper()
+		testutil.Eventually(t, "a login", func() (err error) {
+			key, err = logIn(i)
+			return err
+		})
+		return key
+	}
+	awaitRejection := func(i int) {
+		t.Helper()
+		testutil.Eventually(t, "a login that is rejected because of the disks", func() error {
+			_, err := logIn(i)
+			if !errors.Is(err, contract.ErrNoSpace) || !strings.Contains(err.Error(), "too few nodes have disk space") {
+				return fmt.Errorf("got %w", err)
+			}
+			return nil
+		})
+	}
+
+	free[0].Store(full)
+	testutil.Eventually(t, "the full disk to be known", func() bool {
+		status, err := c.nodes[c.leader()].ClusterStatus(t.Context(), operator)
+		return err == nil && slices.ContainsFunc(status.Members, func(m session.Member) bool {
+			return m.DiskFree != nil && *m.DiskFree == full
+		})
+	})
+	keys := []session.Key{awaitLogin(0), awaitLogin(1), awaitLogin(2)}
+
+	free[1].Store(full)
+	awaitRejection(2)
+	for i := range c.nodes {
+		c.stop(i)
+	}
+	for i := range c.nodes {
+		c.start(i)
+	}
+	for i, key := range keys {
+		c.awaitReady(i)
+		awaitRejection(i)
+		if _, err := c.nodes[i].Peek(t.Context(), with(key)); err != nil {
+			t.Errorf("a check at node %d: %v", i+1, err)
+		}
+		if _, err := c.nodes[i].Logout(t.Context(), with(key)); err != nil {
+			t.Errorf("a logout at node %d: %v", i+1, err)
+		}
+	}
+
+	free[0].Store(empty)
+	for i := range c.nodes {
+		awaitLogin(i)
+	}
+	c.stop(0) // a node that is down has no space to offer
+	awaitRejection(2)
 }

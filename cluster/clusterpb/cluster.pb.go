@@ -1137,7 +1137,9 @@ type Stats struct {
 	LastIndex     uint64                 `protobuf:"varint,2,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	LastTerm      uint64                 `protobuf:"varint,3,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
 	AppliedIndex  uint64                 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"` // the node is about to stop
+	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`           // the node is about to stop
+	BusyUs        int64                  `protobuf:"varint,6,opt,name=busy_us,json=busyUs,proto3" json:"busy_us,omitempty"` // time spent appending and applying since the node started
+	Yielded       bool                   `protobuf:"varint,7,opt,name=yielded,proto3" json:"yielded,omitempty"`             // the node has recently given up leadership because it was slow
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1203,6 +1205,20 @@ func (x *Stats) GetAppliedIndex() uint64 {
 func (x *Stats) GetDraining() bool {
 	if x != nil {
 		return x.Draining
+	}
+	return false
+}
+
+func (x *Stats) GetBusyUs() int64 {
+	if x != nil {
+		return x.BusyUs
+	}
+	return 0
+}
+
+func (x *Stats) GetYielded() bool {
+	if x != nil {
+		return x.Yielded
 	}
 	return false
 }
@@ -1352,14 +1368,16 @@ const file_cluster_proto_rawDesc = "" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12!\n" +
 	"\fpeer_address\x18\x03 \x01(\tR\vpeerAddress\")\n" +
 	"\x0eInviteResponse\x12\x17\n" +
-	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x98\x01\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\xcb\x01\n" +
 	"\x05Stats\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x02 \x01(\x04R\tlastIndex\x12\x1b\n" +
 	"\tlast_term\x18\x03 \x01(\x04R\blastTerm\x12#\n" +
 	"\rapplied_index\x18\x04 \x01(\x04R\fappliedIndex\x12\x1a\n" +
-	"\bdraining\x18\x05 \x01(\bR\bdraining\"\x9c\x01\n" +
+	"\bdraining\x18\x05 \x01(\bR\bdraining\x12\x17\n" +
+	"\abusy_us\x18\x06 \x01(\x03R\x06busyUs\x12\x18\n" +
+	"\ayielded\x18\a \x01(\bR\ayielded\"\x9c\x01\n" +
 	"\rChangeRequest\x12=\n" +
 	"\x04kind\x18\x01 \x01(\x0e2).hydrastore.cluster.v1.ChangeRequest.KindR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"<\n" +

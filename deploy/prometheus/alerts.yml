@@ -65,6 +65,28 @@ groups:
           summary: The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left.
           description: Free some space. A node whose disk is full stops.
 
+      - alert: HydrastoreDisksRejectLogins
+        expr: max by (job) (hydrastore_disks_full) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Logins are rejected, because no quorum of nodes has disk space.
+          description: Free some space, or start the node that is down. Session checks and logouts still work.
+
+      - alert: HydrastoreSnapshotDamaged
+        expr: increase(hydrastore_damaged_snapshots_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found its newest snapshot damaged."
+          description: The node replaces it from memory. Check its disk.
+
+      - alert: HydrastoreLeaderYielded
+        expr: increase(hydrastore_leader_yields_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gave up leadership, because it was stuck or slow."
+          description: Check its disk and CPU. Another node leads now.
+
       - alert: HydrastoreSessionLimit
         expr: max by (job) (hydrastore_session_limit_used) > 0.9
         for: 5m

@@ -145,3 +145,18 @@ tests:
         eval_time: 12m
         exp_samples: [{labels: '{alertname="HydrastoreOverload"}', value: 1}]
       - {expr: *firing, eval_time: 25m}
+
+  - name: disks fail after 20 minutes
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_disks_full{job="hydrastore", instance="node1"}', values: "0x20 1x10"}
+      - {series: 'hydrastore_damaged_snapshots_total{job="hydrastore", instance="node1"}', values: "0x20 1x10"}
+      - {series: 'hydrastore_leader_yields_total{job="hydrastore", instance="node1"}', values: "0x20 1x10"}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 19m}
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="HydrastoreDisksRejectLogins"}', value: 1}
+          - {labels: '{alertname="HydrastoreSnapshotDamaged"}', value: 1}
+          - {labels: '{alertname="HydrastoreLeaderYielded"}', value: 1}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -37,7 +38,7 @@ func (r *Readiness) Ready(forLocalReads bool) error {
 		// check this first: a migration pauses the creation of defaults and the passphrase check
 		return err
 	}
-	if _, seeded := r.fsm.Policy(session.DefaultPolicyName); !seeded {
+	if !r.fsm.Summary().Seeded {
 		return contract.ErrStarting("the cluster's first values are not written yet")
 	}
 	if !r.sealing.Ready() {
@@ -47,7 +48,8 @@ func (r *Readiness) Ready(forLocalReads bool) error {
 		return &session.Error{
 			Code:       session.CodeNoQuorum,
 			RetryAfter: contract.ElectionRetryAfter,
-			Message:    "no contact with a leader that has a quorum for longer than the request timeout",
+			Message: fmt.Sprintf("this node's data may be more than %v old: it has no contact with a leader that has a "+
+				"quorum, or is stuck or far behind", limit),
 		}
 	}
 	return nil

@@ -136,7 +136,10 @@ func (l *Log) RecordAppliedEntry(index uint64, clockMS int64, events []fsm.Event
 	if l.config.Nodes == LeaderOnly && !l.leading {
 		events = nil
 	}
-	l.queue.addEntry(index, clockMS, events)
+	if beginsGap := l.queue.addEntry(index, clockMS, events); beginsGap {
+		l.config.Logger.Error("dropping audit lines, because the output is blocked, failing or too slow",
+			"file", l.config.File, "from_index", index)
+	}
 }
 
 // RecordSnapshotRestore records that a snapshot has replaced all entries up to index.

@@ -59,28 +59,29 @@ func newQueue(limit int, written logPosition, f *metrics) *queue {
 	return q
 }
 
-// addEntry adds an entry. Most have no events and cost only a lock.
-func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) {
+// addEntry adds an entry. Most have no events and cost only a lock. It reports whether the entry is the
+// first of a gap.
+func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) (beginsGap bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.seen = max(q.seen, index)
 	it := queueItem{index: index, clockMS: clockMS, events: events}
 	switch w := q.written; {
 	case index < w.index, index == w.index && w.whole:
-		return
+		return false
 	case index == w.index:
 		it.skip = w.position + 1
 	}
 	lines := len(events) - it.skip
 	if lines <= 0 {
-		return
+		return false
 	}
 	switch {
 	case q.openGap != nil:
 		q.openGap.gap.to, q.openGap.clockMS = index, clockMS
 		q.openGap.gap.lines += uint64(lines)
 		q.metrics.lost.Add(uint64(lines))
-		return
+		return false
 	case q.lines > 0 && q.lines+lines > q.maxLines:
 		q.openGap = &queueItem{
 			index:   index,
@@ -93,6 +94,7 @@ func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) {
 		q.lines += lines
 	}
 	q.wakeLocked()
+	return q.openGap != nil
 }
 
 // recordEntriesSkippedBySnapshot queues a notice of missing lines if a restored snapshot skips entries that the queue

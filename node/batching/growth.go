@@ -25,11 +25,13 @@ func CanGrowStoredData(c *fsmpb.Command, m *fsm.Machine) bool {
 	return false
 }
 
-// storesValue reports whether an operation is one of the Redis commands with which applications store large values.
+// storesValue reports whether an operation is one of the Redis commands that can store large values.
 func storesValue(o *fsmpb.Operation) bool {
 	switch o.GetName() {
 	case "set", "setex", "psetex", "setnx", "getset", "mset", "msetnx", "append", "setrange", "copy",
-		"hset", "hmset", "hsetnx", "hsetex", "lpush", "rpush", "lpushx", "rpushx", "linsert", "lset", "sadd", "zadd":
+		"hset", "hmset", "hsetnx", "hsetex", "lpush", "rpush", "lpushx", "rpushx", "linsert", "lset", "sadd", "zadd",
+		"setbit", "zincrby",
+		"sdiffstore", "sinterstore", "sunionstore", "zdiffstore", "zinterstore", "zunionstore", "zrangestore":
 		return true
 	}
 	return false

@@ -351,12 +351,13 @@ type Heartbeat struct {
 	TimeMs int64                  `protobuf:"zigzag64,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // leader time
 	// If confirmed is set, commit_index was the leader's commit index at a time when a quorum confirmed its leadership.
 	// That time is later than clock_us, a monotonic clock reading that the receiver reported in the given incarnation.
-	Confirmed         bool   `protobuf:"varint,3,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
-	CommitIndex       uint64 `protobuf:"varint,4,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
-	Incarnation       uint64 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	ClockUs           int64  `protobuf:"zigzag64,6,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`
-	MembersAlive      uint32 `protobuf:"varint,7,opt,name=members_alive,json=membersAlive,proto3" json:"members_alive,omitempty"`                // members that have responded recently, including the leader
-	FailuresTolerated uint32 `protobuf:"varint,8,opt,name=failures_tolerated,json=failuresTolerated,proto3" json:"failures_tolerated,omitempty"` // servers that can fail without loss of quorum
+	Confirmed         bool       `protobuf:"varint,3,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	CommitIndex       uint64     `protobuf:"varint,4,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
+	Incarnation       uint64     `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	ClockUs           int64      `protobuf:"zigzag64,6,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`
+	MembersAlive      uint32     `protobuf:"varint,7,opt,name=members_alive,json=membersAlive,proto3" json:"members_alive,omitempty"`                // members that have responded recently, including the leader
+	FailuresTolerated uint32     `protobuf:"varint,8,opt,name=failures_tolerated,json=failuresTolerated,proto3" json:"failures_tolerated,omitempty"` // servers that can fail without loss of quorum
+	FullDisks         *FullDisks `protobuf:"bytes,9,opt,name=full_disks,json=fullDisks,proto3,oneof" json:"full_disks,omitempty"`                    // absent until a quorum has responded to this leader
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -447,22 +448,76 @@ func (x *Heartbeat) GetFailuresTolerated() uint32 {
 	return 0
 }
 
-type HeartbeatResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`                     // the node's Raft term, which confirms leadership for the next heartbeat
-	WallUs        int64                  `protobuf:"zigzag64,2,opt,name=wall_us,json=wallUs,proto3" json:"wall_us,omitempty"` // the node's wall clock
-	AppliedIndex  uint64                 `protobuf:"varint,3,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	Version       string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // of the node's software
-	Incarnation   uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	ClockUs       int64                  `protobuf:"zigzag64,6,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`        // the node's monotonic clock
-	DiskFree      *uint64                `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3,oneof" json:"disk_free,omitempty"` // bytes available on the disk of the node's data directory
+func (x *Heartbeat) GetFullDisks() *FullDisks {
+	if x != nil {
+		return x.FullDisks
+	}
+	return nil
+}
+
+// FullDisks is the leader's decision whether the cluster accepts new data.
+type FullDisks struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names of the voters whose disks are nearly full. Empty as long as a quorum of voters has space.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
+func (x *FullDisks) Reset() {
+	*x = FullDisks{}
+	mi := &file_nodepb_node_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FullDisks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FullDisks) ProtoMessage() {}
+
+func (x *FullDisks) ProtoReflect() protoreflect.Message {
+	mi := &file_nodepb_node_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FullDisks.ProtoReflect.Descriptor instead.
+func (*FullDisks) Descriptor() ([]byte, []int) {
+	return file_nodepb_node_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FullDisks) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+type HeartbeatResponse struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Term           uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`                     // the node's Raft term, which confirms leadership for the next heartbeat
+	WallUs         int64                  `protobuf:"zigzag64,2,opt,name=wall_us,json=wallUs,proto3" json:"wall_us,omitempty"` // the node's wall clock
+	AppliedIndex   uint64                 `protobuf:"varint,3,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	Version        string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // of the node's software
+	Incarnation    uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	ClockUs        int64                  `protobuf:"zigzag64,6,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`                      // the node's monotonic clock
+	DiskFree       *uint64                `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3,oneof" json:"disk_free,omitempty"`               // bytes available on the disk of the node's data directory
+	DiskNearlyFull bool                   `protobuf:"varint,8,opt,name=disk_nearly_full,json=diskNearlyFull,proto3" json:"disk_nearly_full,omitempty"` // that disk has less than its reserve
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_nodepb_node_proto_msgTypes[5]
+	mi := &file_nodepb_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -474,7 +529,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[5]
+	mi := &file_nodepb_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -487,7 +542,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{5}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HeartbeatResponse) GetTerm() uint64 {
@@ -539,6 +594,13 @@ func (x *HeartbeatResponse) GetDiskFree() uint64 {
 	return 0
 }
 
+func (x *HeartbeatResponse) GetDiskNearlyFull() bool {
+	if x != nil {
+		return x.DiskNearlyFull
+	}
+	return false
+}
+
 // PeersResponse is the leader's view of the other nodes, based on their heartbeat responses.
 type PeersResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -549,7 +611,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_nodepb_node_proto_msgTypes[6]
+	mi := &file_nodepb_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -561,7 +623,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[6]
+	mi := &file_nodepb_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -574,7 +636,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{6}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeersResponse) GetPeers() []*PeersResponse_Peer {
@@ -593,7 +655,7 @@ type TimeRequest struct {
 
 func (x *TimeRequest) Reset() {
 	*x = TimeRequest{}
-	mi := &file_nodepb_node_proto_msgTypes[7]
+	mi := &file_nodepb_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +667,7 @@ func (x *TimeRequest) String() string {
 func (*TimeRequest) ProtoMessage() {}
 
 func (x *TimeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[7]
+	mi := &file_nodepb_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +680,7 @@ func (x *TimeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeRequest.ProtoReflect.Descriptor instead.
 func (*TimeRequest) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{7}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{8}
 }
 
 type TimeResponse struct {
@@ -633,7 +695,7 @@ type TimeResponse struct {
 
 func (x *TimeResponse) Reset() {
 	*x = TimeResponse{}
-	mi := &file_nodepb_node_proto_msgTypes[8]
+	mi := &file_nodepb_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +707,7 @@ func (x *TimeResponse) String() string {
 func (*TimeResponse) ProtoMessage() {}
 
 func (x *TimeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[8]
+	mi := &file_nodepb_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +720,7 @@ func (x *TimeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeResponse.ProtoReflect.Descriptor instead.
 func (*TimeResponse) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{8}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TimeResponse) GetHasLeaderTime() bool {
@@ -703,7 +765,7 @@ type PeersResponse_Peer struct {
 
 func (x *PeersResponse_Peer) Reset() {
 	*x = PeersResponse_Peer{}
-	mi := &file_nodepb_node_proto_msgTypes[9]
+	mi := &file_nodepb_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +777,7 @@ func (x *PeersResponse_Peer) String() string {
 func (*PeersResponse_Peer) ProtoMessage() {}
 
 func (x *PeersResponse_Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[9]
+	mi := &file_nodepb_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +790,7 @@ func (x *PeersResponse_Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse_Peer.ProtoReflect.Descriptor instead.
 func (*PeersResponse_Peer) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{6, 0}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{7, 0}
 }
 
 func (x *PeersResponse_Peer) GetId() string {
@@ -801,7 +863,7 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
-	"\atime_ms\x18\x03 \x01(\x12R\x06timeMs\"\x8c\x02\n" +
+	"\atime_ms\x18\x03 \x01(\x12R\x06timeMs\"\xde\x02\n" +
 	"\tHeartbeat\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\x12\x1c\n" +
@@ -810,7 +872,12 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x19\n" +
 	"\bclock_us\x18\x06 \x01(\x12R\aclockUs\x12#\n" +
 	"\rmembers_alive\x18\a \x01(\rR\fmembersAlive\x12-\n" +
-	"\x12failures_tolerated\x18\b \x01(\rR\x11failuresTolerated\"\xec\x01\n" +
+	"\x12failures_tolerated\x18\b \x01(\rR\x11failuresTolerated\x12A\n" +
+	"\n" +
+	"full_disks\x18\t \x01(\v2\x1d.hydrastore.node.v1.FullDisksH\x00R\tfullDisks\x88\x01\x01B\r\n" +
+	"\v_full_disks\"!\n" +
+	"\tFullDisks\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\x96\x02\n" +
 	"\x11HeartbeatResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x17\n" +
 	"\awall_us\x18\x02 \x01(\x12R\x06wallUs\x12#\n" +
@@ -818,7 +885,8 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\tR\aversion\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x19\n" +
 	"\bclock_us\x18\x06 \x01(\x12R\aclockUs\x12 \n" +
-	"\tdisk_free\x18\a \x01(\x04H\x00R\bdiskFree\x88\x01\x01B\f\n" +
+	"\tdisk_free\x18\a \x01(\x04H\x00R\bdiskFree\x88\x01\x01\x12(\n" +
+	"\x10disk_nearly_full\x18\b \x01(\bR\x0ediskNearlyFullB\f\n" +
 	"\n" +
 	"_disk_free\"\x97\x02\n" +
 	"\rPeersResponse\x12<\n" +
@@ -852,7 +920,7 @@ func file_nodepb_node_proto_rawDescGZIP() []byte {
 }
 
 var file_nodepb_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_nodepb_node_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_nodepb_node_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_nodepb_node_proto_goTypes = []any{
 	(SubmitResponse_Outcome)(0), // 0: hydrastore.node.v1.SubmitResponse.Outcome
 	(*SubmitRequest)(nil),       // 1: hydrastore.node.v1.SubmitRequest
@@ -860,20 +928,22 @@ var file_nodepb_node_proto_goTypes = []any{
 	(*ReadIndexRequest)(nil),    // 3: hydrastore.node.v1.ReadIndexRequest
 	(*ReadIndexResponse)(nil),   // 4: hydrastore.node.v1.ReadIndexResponse
 	(*Heartbeat)(nil),           // 5: hydrastore.node.v1.Heartbeat
-	(*HeartbeatResponse)(nil),   // 6: hydrastore.node.v1.HeartbeatResponse
-	(*PeersResponse)(nil),       // 7: hydrastore.node.v1.PeersResponse
-	(*TimeRequest)(nil),         // 8: hydrastore.node.v1.TimeRequest
-	(*TimeResponse)(nil),        // 9: hydrastore.node.v1.TimeResponse
-	(*PeersResponse_Peer)(nil),  // 10: hydrastore.node.v1.PeersResponse.Peer
+	(*FullDisks)(nil),           // 6: hydrastore.node.v1.FullDisks
+	(*HeartbeatResponse)(nil),   // 7: hydrastore.node.v1.HeartbeatResponse
+	(*PeersResponse)(nil),       // 8: hydrastore.node.v1.PeersResponse
+	(*TimeRequest)(nil),         // 9: hydrastore.node.v1.TimeRequest
+	(*TimeResponse)(nil),        // 10: hydrastore.node.v1.TimeResponse
+	(*PeersResponse_Peer)(nil),  // 11: hydrastore.node.v1.PeersResponse.Peer
 }
 var file_nodepb_node_proto_depIdxs = []int32{
 	0,  // 0: hydrastore.node.v1.SubmitResponse.outcome:type_name -> hydrastore.node.v1.SubmitResponse.Outcome
-	10, // 1: hydrastore.node.v1.PeersResponse.peers:type_name -> hydrastore.node.v1.PeersResponse.Peer
-	2,  // [2:2] is the sub-list for method output_type
-	2,  // [2:2] is the sub-list for method input_type
-	2,  // [2:2] is the sub-list for extension type_name
-	2,  // [2:2] is the sub-list for extension extendee
-	0,  // [0:2] is the sub-list for field type_name
+	6,  // 1: hydrastore.node.v1.Heartbeat.full_disks:type_name -> hydrastore.node.v1.FullDisks
+	11, // 2: hydrastore.node.v1.PeersResponse.peers:type_name -> hydrastore.node.v1.PeersResponse.Peer
+	3,  // [3:3] is the sub-list for method output_type
+	3,  // [3:3] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_nodepb_node_proto_init() }
@@ -881,15 +951,16 @@ func file_nodepb_node_proto_init() {
 	if File_nodepb_node_proto != nil {
 		return
 	}
-	file_nodepb_node_proto_msgTypes[5].OneofWrappers = []any{}
-	file_nodepb_node_proto_msgTypes[9].OneofWrappers = []any{}
+	file_nodepb_node_proto_msgTypes[4].OneofWrappers = []any{}
+	file_nodepb_node_proto_msgTypes[6].OneofWrappers = []any{}
+	file_nodepb_node_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_nodepb_node_proto_rawDesc), len(file_nodepb_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -95,6 +95,8 @@ func (h *heartbeatSender) broadcast(ctx context.Context, epoch uint64, sending *
 	members := h.log.cluster.Members()
 	alive, tolerated := 1+h.log.peers.countAlive(h.log.config.Clock.Monotonic()), failuresTolerated(members)
 	h.log.liveness.update(alive, tolerated)
+	fullDisks := h.log.fullDisks(members)
+	h.log.recordFullDisks(fullDisks)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.pruneLocked(members)
@@ -114,6 +116,7 @@ func (h *heartbeatSender) broadcast(ctx context.Context, epoch uint64, sending *
 			h.inFlight[m.ID] = true
 			heartbeat := &nodepb.Heartbeat{
 				Epoch: epoch, TimeMs: nowMS, MembersAlive: uint32(alive), FailuresTolerated: uint32(tolerated),
+				FullDisks: fullDisks,
 			}
 			if clock, known := h.confirmed.clocks[m.ID]; known {
 				heartbeat.Confirmed, heartbeat.CommitIndex = true, h.confirmed.commit
@@ -236,12 +239,15 @@ func (h *heartbeatSender) warnSkewedClocks(offsets map[string]int64, median int6
 func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatResponse {
 	l.time.observeLeaderTime(heartbeat.Epoch, heartbeat.TimeMs*1000)
 	l.liveness.update(int(heartbeat.MembersAlive), int(heartbeat.FailuresTolerated))
+	if heartbeat.Epoch >= l.cluster.Term() { // a deposed leader may still send heartbeats
+		l.recordFullDisks(heartbeat.FullDisks)
+	}
 	if heartbeat.Confirmed && heartbeat.Incarnation == l.cluster.Incarnation() {
 		l.staleness.recordLeaderCommitIndex(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
 	}
 	return &nodepb.HeartbeatResponse{
 		Term: l.cluster.Term(), WallUs: l.config.Clock.Wall().UnixMicro(), AppliedIndex: l.cluster.AppliedIndex(),
-		Version: l.config.Version, DiskFree: l.cluster.DiskFree(),
+		Version: l.config.Version, DiskFree: l.cluster.DiskFree(), DiskNearlyFull: l.cluster.CheckDiskSpace() != nil,
 		Incarnation: l.cluster.Incarnation(), ClockUs: l.config.Clock.Monotonic().Microseconds(),
 	}
 }

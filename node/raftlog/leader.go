@@ -45,6 +45,10 @@ func (l *leader) run(ctx context.Context) {
 	}
 }
 
+// hasQueuedEntries reports whether a leader has not opened its inbox yet, or has not noticed new batches. It takes no
+// lock, because it serves to detect that the leader is stuck.
+func (l *leader) hasQueuedEntries() bool { return l.epoch.Load() == 0 || len(l.log.inbox.ready) > 0 }
+
 // leadEpoch runs the leader's duties for one Raft term (epoch), until leadership changes.
 func (l *leader) leadEpoch(ctx context.Context, epoch uint64, changed <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)

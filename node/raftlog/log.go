@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
@@ -15,6 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
 // Config configures a Log. New copies it. All fields are required.
@@ -69,6 +71,8 @@ type Log struct {
 	liveness  *memberLivenessCounts
 	barriers  barrierQueue
 
+	lastFullDisks atomic.Pointer[nodepb.FullDisks] // the leader's last decision; nil = none since the start
+
 	stopped  chan struct{} // closed at shutdown to release all waiters
 	stopOnce sync.Once
 	cancel   context.CancelFunc
@@ -92,6 +96,7 @@ func New(c Config) *Log {
 	})
 	l.reads = newReadGate(l)
 	l.leader = newLeader(l)
+	l.config.Cluster.HasQueuedEntries = l.leader.hasQueuedEntries
 	return l
 }
 

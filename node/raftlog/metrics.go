@@ -51,6 +51,8 @@ func (l *Log) collectRaftMetrics(out metric.SampleWriter) {
 	out.Gauge("raft_commit_index", "Last index known to be committed.", float64(l.cluster.CommitIndex()))
 	out.Gauge("raft_applied_index", "Last index applied.", float64(l.cluster.AppliedIndex()))
 	out.Gauge("raft_leader", "1 when this node leads.", boolToFloat(l.leader.epoch.Load() != 0))
+	out.Counter("leader_yields_total", "How often this node gave up leadership because it was stuck or slow.",
+		float64(l.cluster.Yields()))
 	out.Gauge("members", "Members of the cluster.", float64(len(l.cluster.Members())))
 	out.Gauge("members_alive", "Members that respond to the leader; 1 on a node without leader contact.",
 		float64(l.liveness.aliveCount()))
@@ -70,6 +72,10 @@ func (l *Log) collectDiskMetrics(out metric.SampleWriter) {
 	out.Counter("log_bytes_total", "Bytes of the entries written to the log.", float64(disk.AppendedBytes))
 	out.Gauge("snapshot_index", "Index of the newest snapshot; 0 when there is none.", float64(disk.LastSnapshot.Index))
 	out.Gauge("snapshot_bytes", "Size of the newest snapshot.", float64(disk.LastSnapshot.Bytes))
+	out.Counter("damaged_snapshots_total", "How often the newest snapshot could not be read and had to be replaced.",
+		float64(disk.DamagedSnapshots))
+	out.Gauge("disks_full", "1 while new data is rejected because no quorum of nodes has disk space, otherwise 0.",
+		boolToFloat(l.checkQuorumHasSpace() != nil))
 }
 
 func (l *Log) collectPeerMetrics(out metric.SampleWriter) {

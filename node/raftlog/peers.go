@@ -18,6 +18,7 @@ type peerState struct {
 	applied uint64
 	version string
 	free    *uint64
+	full    bool          // its disk is nearly full
 	at      time.Duration // time of the reply, by the leader's monotonic clock
 }
 
@@ -26,7 +27,15 @@ func newPeerTracker() *peerTracker { return &peerTracker{last: map[string]peerSt
 func (p *peerTracker) recordReply(id string, r *nodepb.HeartbeatResponse, at time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.last[id] = peerState{applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, at: at}
+	p.last[id] = peerState{applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, full: r.DiskNearlyFull, at: at}
+}
+
+// isDiskNearlyFull returns the state of a node's disk, and whether the node has replied recently.
+func (p *peerTracker) isDiskNearlyFull(id string, now time.Duration) (full, alive bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known, replied := p.last[id]
+	return known.full, replied && now-known.at < livenessWindow
 }
 
 // report lists the peers' state as of now.

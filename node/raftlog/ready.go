@@ -4,15 +4,22 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Ready returns an error if, as far as the log is concerned, this node should not receive requests.
+// Ready returns an error if, as far as the log is concerned, this node should not receive requests. It never blocks.
 func (l *Log) Ready() error {
 	if hung := l.cluster.CheckHungDisk(); hung != nil {
 		return errHungDisk(hung)
+	}
+	if stalled := l.cluster.StalledFor(); stalled > l.config.RequestTimeout {
+		return &session.Error{
+			Code: session.CodeUnavailable, RetryAfter: contract.ElectionRetryAfter,
+			Message: fmt.Sprintf("this node is the leader and has completed no write for %v", stalled.Round(time.Second)),
+		}
 	}
 	return nil
 }
@@ -30,7 +37,7 @@ func (l *Log) CheckVoter() error {
 func (l *Log) Drain() { l.cluster.Drain() }
 
 // WaitReason returns what a node without a cluster is waiting for, if known.
-func (l *Log) WaitReason() string { return l.cluster.Status().Reason }
+func (l *Log) WaitReason() string { return l.cluster.WaitReason() }
 
 // checkHungDisk returns an error if this node believes it is the leader and its disk is hung. A follower with a hung
 // disk still forwards its commands.

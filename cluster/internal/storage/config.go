@@ -47,6 +47,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Faults is for tests; default: none.
 	Faults FaultInjector
+	// FreeBytes replaces the measurement of the free disk space in tests.
+	FreeBytes func() uint64
 }
 
 // withDefaults fills in the defaults and checks the rest.

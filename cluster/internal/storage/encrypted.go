@@ -50,10 +50,10 @@ type encryptedSnapshots struct {
 	keys encryption.Keyring
 }
 
-func openSnapshotFiles(cfg Config) (raft.SnapshotStore, error) {
+func openSnapshotFiles(cfg Config) (encryptedSnapshots, error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, cfg.SnapshotRetain, newHCLogAdapter(cfg.Logger))
 	if err != nil {
-		return nil, fmt.Errorf("open snapshots: %w", err)
+		return encryptedSnapshots{}, fmt.Errorf("open snapshots: %w", err)
 	}
 	return encryptedSnapshots{files, cfg.Keys}, nil
 }

@@ -16,6 +16,7 @@ type snapshotSink struct {
 	at      logPosition
 	covered logGrowth // the log's growth when the snapshot began
 	size    int64
+	allowed int64 // the size up to which the disk is known to have space
 
 	ended bool
 	err   error // result of the first Close or Cancel; raft closes the sink again and must get the same result
@@ -25,18 +26,40 @@ type snapshotSink struct {
 // file.
 func (s *snapshotSink) Write(data []byte) (n int, err error) {
 	err = s.store.watchdog.writeAllowingFailure(OpSnapshotWrite, s.store.watchdog.timeout, func() (err error) {
+		if err := s.checkSpace(int64(len(data))); err != nil {
+			return err
+		}
 		n, err = s.SnapshotSink.Write(data)
 		return err
 	})
 	s.size += int64(n)
+	s.store.space.unfinishedBytes.Add(int64(n))
 	return n, err
+}
+
+// checkSpace returns an error unless the snapshot may grow by the given number of bytes.
+func (s *snapshotSink) checkSpace(bytes int64) error {
+	if s.size+bytes <= s.allowed {
+		return nil
+	}
+	if err := s.store.space.checkSpaceForSnapshot(bytes + spaceCheckBytes); err != nil {
+		return err
+	}
+	s.allowed = s.size + bytes + spaceCheckBytes
+	return nil
+}
+
+// markFinished records that the snapshot is no longer being written.
+func (s *snapshotSink) markFinished() {
+	s.store.space.unfinishedBytes.Add(-s.size)
+	s.store.markWriteFinished(s.ID())
 }
 
 // Close implements raft.SnapshotSink: when it returns nil the snapshot is durable, and log and snapshot agree.
 func (s *snapshotSink) Close() error {
 	if !s.ended {
 		s.ended = true
-		defer s.store.markWriteFinished(s.ID())
+		defer s.markFinished()
 		s.err = s.commitIfNewest()
 	}
 	return s.err
@@ -48,7 +71,7 @@ func (s *snapshotSink) Cancel() error {
 		return nil
 	}
 	s.ended = true
-	defer s.store.markWriteFinished(s.ID())
+	defer s.markFinished()
 	s.err = errors.New("snapshot was cancelled")
 	return s.discard()
 }
@@ -75,8 +98,11 @@ func (s *snapshotSink) commitIfNewest() error {
 	if err := s.store.log.alignToSnapshot(s.at); err != nil {
 		return fmt.Errorf("cut log at snapshot of index %d: %w", s.at.index, err)
 	}
-	s.store.trigger.recordSnapshot(s.covered, uint64(s.size))
-	s.store.stats.recordSnapshot(s.at.index, s.at.term, s.size, snapshotTime(s.ID()))
+	replacesDamaged := s.store.trigger.IsNewestSnapshotDamaged()
+	s.store.recordNewest(s.ID(), s.size, s.covered)
+	if replacesDamaged || s.store.space.nearlyFull.Load() {
+		s.store.removeOlderSnapshots()
+	}
 	return nil
 }
 

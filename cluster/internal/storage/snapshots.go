@@ -3,8 +3,10 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -26,11 +28,17 @@ const tmpSuffix = ".tmp"
 // disk. Errors are not fatal, but hangs are; see diskWriteWatchdog.writeAllowingFailure.
 type snapshotStore struct {
 	raft.SnapshotStore
-	dir      string // holds one subdirectory per snapshot
+	files    raft.SnapshotStore // the same snapshots, without decryption
+	dir      string             // holds one subdirectory per snapshot
 	watchdog *diskWriteWatchdog
 	log      *snapshotConsistentLog
 	trigger  *SnapshotTrigger
 	stats    *statsRecorder
+	space    *spaceMeter
+	logger   *slog.Logger
+
+	newestMu sync.Mutex
+	newest   snapshotName // zero if there is none
 
 	finishing sync.Mutex // serializes the completion of snapshots
 
@@ -46,11 +54,14 @@ func openSnapshotStore(cfg Config, owner *Storage) (*snapshotStore, error) {
 		return nil, err
 	}
 	s := &snapshotStore{
-		SnapshotStore: files, dir: filepath.Join(cfg.Dir, snapshotsDir),
+		SnapshotStore: files, files: files.SnapshotStore, dir: filepath.Join(cfg.Dir, snapshotsDir),
 		watchdog: owner.watchdog, log: owner.log, trigger: owner.trigger, stats: owner.stats,
-		writing: make(map[string]bool),
+		space: owner.space, logger: cfg.Logger, writing: make(map[string]bool),
 	}
-	return s, errors.Join(s.removeIncompleteSnapshots(), s.alignLogToLatestSnapshot())
+	if err := errors.Join(s.removeIncompleteSnapshots(), s.removeDamagedSnapshots()); err != nil {
+		return nil, err
+	}
+	return s, s.alignLogToLatestSnapshot()
 }
 
 // removeIncompleteSnapshots deletes abandoned snapshots left by a crash or a failed Create.
@@ -82,16 +93,59 @@ func (s *snapshotStore) alignLogToLatestSnapshot() error {
 	if len(list) == 0 {
 		return nil
 	}
-	s.trigger.recordSnapshot(logGrowth{}, uint64(list[0].Size))
-	s.stats.recordSnapshot(list[0].Index, list[0].Term, list[0].Size, snapshotTime(list[0].ID))
+	s.recordNewest(list[0].ID, list[0].Size, logGrowth{})
 	return s.log.alignToSnapshot(logPosition{list[0].Index, list[0].Term})
 }
 
-// Create implements raft.SnapshotStore.
+// recordNewest records a finished snapshot, and the growth of the log that it covers.
+func (s *snapshotStore) recordNewest(id string, bytes int64, covered logGrowth) {
+	name, _ := parseSnapshotName(id) // raft.FileSnapshotStore has chosen it
+	s.newestMu.Lock()
+	defer s.newestMu.Unlock()
+	s.newest = name
+	s.trigger.recordSnapshot(covered, uint64(bytes))
+	s.stats.recordSnapshot(name.at.index, name.at.term, bytes, time.UnixMilli(name.createdMS).UTC())
+	s.space.newestBytes.Store(bytes)
+}
+
+// newestSnapshot returns the name of the newest snapshot, or false if there is none.
+func (s *snapshotStore) newestSnapshot() (snapshotName, bool) {
+	s.newestMu.Lock()
+	defer s.newestMu.Unlock()
+	return s.newest, s.newest.id != ""
+}
+
+// removeOlderSnapshots keeps only the newest snapshot. The caller holds finishing. A failure costs only space.
+func (s *snapshotStore) removeOlderSnapshots() {
+	newest, _ := s.newestSnapshot()
+	names, err := s.storedSnapshots()
+	if err == nil {
+		err = s.remove(slices.DeleteFunc(names, func(name snapshotName) bool { return name == newest }))
+	}
+	if err != nil {
+		s.logger.Warn("cannot remove older snapshots", "dir", s.dir, "error", err)
+	}
+}
+
+func (s *snapshotStore) remove(names []snapshotName) error {
+	for _, name := range names {
+		if err := os.RemoveAll(filepath.Join(s.dir, name.id)); err != nil {
+			return fmt.Errorf("remove snapshot: %w", err)
+		}
+	}
+	return nil
+}
+
+// Create implements raft.SnapshotStore. On a nearly full disk, it first removes all snapshots but the newest.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
 	if newest := s.log.snapshotPos(); index < newest.index {
 		return nil, fmt.Errorf("create snapshot of index %d: %w: %d", index, ErrOlderSnapshot, newest.index)
+	}
+	if s.space.nearlyFull.Load() {
+		s.finishing.Lock()
+		s.removeOlderSnapshots()
+		s.finishing.Unlock()
 	}
 	mark := s.trigger.currentLogGrowth() // measure log growth first: later appends are not in the snapshot
 	var inner raft.SnapshotSink
@@ -123,16 +177,6 @@ func (s *snapshotStore) markWriteFinished(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.writing, id)
-}
-
-// snapshotTime returns a snapshot's start time. raft.FileSnapshotStore ids end with it, in Unix milliseconds.
-func snapshotTime(id string) time.Time {
-	var term, index uint64
-	var ms int64
-	if n, err := fmt.Sscanf(id, "%d-%d-%d", &term, &index, &ms); err != nil || n != 3 {
-		return time.Time{}
-	}
-	return time.UnixMilli(ms).UTC()
 }
 
 // syncDir makes the entries of a directory durable.

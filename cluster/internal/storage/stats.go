@@ -15,6 +15,8 @@ type Stats struct {
 	AppendedEntries, AppendedBytes uint64
 	// LastSnapshot is the latest snapshot, written locally or received. It is zero if there is none.
 	LastSnapshot SnapshotStats
+	// DamagedSnapshots counts how often the newest snapshot was found damaged.
+	DamagedSnapshots uint64
 	// Failure is the error that stopped all writes, or nil.
 	Failure error
 }
@@ -61,6 +63,12 @@ func (r *statsRecorder) recordSnapshot(index, term uint64, bytes int64, at time.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.LastSnapshot = SnapshotStats{Index: index, Term: term, Bytes: bytes, At: at}
+}
+
+func (r *statsRecorder) recordDamagedSnapshot() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stats.DamagedSnapshots++
 }
 
 func (r *statsRecorder) currentStats() Stats {

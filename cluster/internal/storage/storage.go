@@ -19,10 +19,12 @@ type Storage struct {
 	snapshots *snapshotStore
 	trigger   *SnapshotTrigger
 	stats     *statsRecorder
+	space     *spaceMeter
 }
 
 // Open opens a data directory, creating it if necessary. It may take seconds, to recover the log and to wait for
-// another process to release the directory. ErrInUse, ErrLogKindMismatch and ErrCorruptVote require operator action.
+// another process to release the directory. ErrInUse, ErrLogKindMismatch, ErrCorruptVote and ErrDamaged require
+// operator action.
 func Open(cfg Config) (*Storage, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -54,9 +56,9 @@ func Open(cfg Config) (*Storage, error) {
 // through snapshotConsistentLog, logCache, watchdogLogStore and encryptedLog.
 func newStorageFromBackends(cfg Config, stores *backendStores) (*Storage, error) {
 	s := &Storage{
-		backends: stores, watchdog: newDiskWriteWatchdog(cfg.WriteTimeout, cfg.Fatal,
-			cfg.Faults), trigger: newSnapshotTrigger(cfg),
+		backends: stores, watchdog: newDiskWriteWatchdog(cfg.WriteTimeout, cfg.Fatal, cfg.Faults), space: newSpaceMeter(cfg),
 	}
+	s.trigger = newSnapshotTrigger(cfg, s.space)
 	s.stats = &statsRecorder{trigger: s.trigger}
 	watched := &watchdogLogStore{LogStore: encryptedLog{stores.log, cfg.Keys}, watchdog: s.watchdog, stats: s.stats}
 	s.log = &snapshotConsistentLog{LogStore: newLogCache(watched), batch: stores.batch}
@@ -84,6 +86,13 @@ func (s *Storage) SnapshotStore() raft.SnapshotStore { return s.snapshots }
 
 // SnapshotTrigger returns the snapshot trigger.
 func (s *Storage) SnapshotTrigger() *SnapshotTrigger { return s.trigger }
+
+// VerifySnapshot reads the newest snapshot. If it is damaged, the trigger asks for a new one.
+func (s *Storage) VerifySnapshot() { s.snapshots.verifyNewest() }
+
+// MeasureSpace returns the state of the disk, or false if it is unknown. Call it regularly: while the last result is
+// nearly full, the store compacts the log early and keeps only one snapshot. It can block on a hung network disk.
+func (s *Storage) MeasureSpace() (Space, bool) { return s.space.measure() }
 
 // Stats returns the store's statistics. Each call resets the maximum latency.
 func (s *Storage) Stats() Stats {

@@ -14,24 +14,32 @@ const (
 	maxTrailing = 1 << 20
 )
 
+// On a nearly full disk the log is compacted early and kept short, so that it reuses its space within the reserve.
+const (
+	nearlyFullSnapshotBytes = logReserveBytes / 8
+	nearlyFullTrailingBytes = logReserveBytes / 16
+)
+
 // SnapshotTrigger decides when to snapshot and how much log to keep, based on bytes and commands. Raft counts entries,
 // but a batched entry may hold one command or a thousand, so raft.Config.SnapshotThreshold should be disabled. It is
 // safe for concurrent use.
 type SnapshotTrigger struct {
 	maxBytes, maxCommands, trailingBytes uint64
+	space                                *spaceMeter
 
 	mu            sync.Mutex
 	since         logGrowth // growth of the log since the newest snapshot
 	snapshotBytes uint64    // size of the latest snapshot
+	damaged       bool      // the latest snapshot cannot be read
 	average       float64
 }
 
 // logGrowth counts what has been appended to the log.
 type logGrowth struct{ entries, bytes, commands uint64 }
 
-func newSnapshotTrigger(cfg Config) *SnapshotTrigger {
+func newSnapshotTrigger(cfg Config, space *spaceMeter) *SnapshotTrigger {
 	return &SnapshotTrigger{
-		maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, trailingBytes: cfg.TrailingBytes,
+		maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, trailingBytes: cfg.TrailingBytes, space: space,
 	}
 }
 
@@ -45,10 +53,14 @@ func (t *SnapshotTrigger) CountCommandsTowardSnapshot(n int) {
 
 // ShouldSnapshot reports whether the log since the latest snapshot has reached Config.SnapshotBytes or that snapshot's
 // size, whichever is larger. Snapshots thus never cost more writing than the log, however large the state.
-// Config.SnapshotCommands scales in the same proportion. It is cheap enough to poll, and does not start a snapshot.
+// Config.SnapshotCommands scales in the same proportion. It also reports true if the latest snapshot is damaged, and
+// early on a nearly full disk. It is cheap enough to poll, and does not start a snapshot.
 func (t *SnapshotTrigger) ShouldSnapshot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.damaged || (t.space.nearlyFull.Load() && t.since.bytes >= nearlyFullSnapshotBytes) {
+		return true
+	}
 	share := max(1, float64(t.snapshotBytes)/float64(t.maxBytes))
 	return t.since.entries > 0 &&
 		(float64(t.since.bytes) >= share*float64(t.maxBytes) || float64(t.since.commands) >= share*float64(t.maxCommands))
@@ -59,7 +71,24 @@ func (t *SnapshotTrigger) ShouldSnapshot() bool {
 func (t *SnapshotTrigger) TrailingLogs() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return uint64(min(maxTrailing, max(minTrailing, float64(t.trailingBytes)/max(t.average, 1))))
+	bytes := t.trailingBytes
+	if t.space.nearlyFull.Load() {
+		bytes = min(bytes, nearlyFullTrailingBytes)
+	}
+	return uint64(min(maxTrailing, max(minTrailing, float64(bytes)/max(t.average, 1))))
+}
+
+// IsNewestSnapshotDamaged reports whether reading the latest snapshot has failed.
+func (t *SnapshotTrigger) IsNewestSnapshotDamaged() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.damaged
+}
+
+func (t *SnapshotTrigger) recordDamage() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.damaged = true
 }
 
 // averageWindow is the number of entries in the moving average of their size.
@@ -111,7 +140,7 @@ func (t *SnapshotTrigger) currentLogGrowth() logGrowth {
 func (t *SnapshotTrigger) recordSnapshot(covered logGrowth, size uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.snapshotBytes = size
+	t.snapshotBytes, t.damaged = size, false
 	t.since.entries -= min(t.since.entries, covered.entries)
 	t.since.bytes -= min(t.since.bytes, covered.bytes)
 	t.since.commands -= min(t.since.commands, covered.commands)

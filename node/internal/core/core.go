@@ -60,10 +60,7 @@ func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.Cancel
 
 // CheckNotMigrating returns an error unless the cluster is open.
 func (c *Core) CheckNotMigrating() error {
-	if c.fsm.MigrationPhase() == fsm.PhaseOpen {
-		return nil
-	}
-	if m := c.fsm.MigrationStatus(); m.Phase != fsm.PhaseOpen {
+	if m := c.fsm.Summary().Migration; m.Phase != fsm.PhaseOpen {
 		return m.UnavailableError()
 	}
 	return nil

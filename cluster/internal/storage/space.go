@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+)
+
+const (
+	// logReserveBytes is the free space that is reserved for the log. It takes the writes that are under way when a disk
+	// becomes nearly full, and then the logouts and touches between two snapshots.
+	logReserveBytes = 64 << 20
+	// snapshotFloorBytes is the part of the reserve that a snapshot must leave free, because an append that finds no space
+	// stops the node.
+	snapshotFloorBytes = 16 << 20
+	// spaceCheckBytes is how much of a snapshot is written between two measurements of the free space.
+	spaceCheckBytes = 1 << 20
+)
+
+// ErrNoSpaceForSnapshot means that a snapshot was abandoned, because it would have taken the log's last free space.
+var ErrNoSpaceForSnapshot = errors.New("the disk has no space for a snapshot")
+
+// Space is the state of the data directory's disk, in bytes.
+type Space struct {
+	Free uint64
+	// Reserve is the free space that a node needs to keep appending and compacting: 64 MiB, the size of the newest
+	// snapshot and, with LogStoreWAL, one segment.
+	Reserve uint64
+}
+
+// IsNearlyFull reports whether the disk has less than its reserve.
+func (s Space) IsNearlyFull() bool { return s.Free < s.Reserve }
+
+// spaceMeter measures the data directory's disk. It is safe for concurrent use.
+type spaceMeter struct {
+	freeBytes    func() (n uint64, known bool)
+	reserveBytes uint64 // without the part for a snapshot
+
+	newestBytes     atomic.Int64 // size of the newest snapshot
+	unfinishedBytes atomic.Int64 // of the snapshots that are being written
+	nearlyFull      atomic.Bool  // at the last measurement
+}
+
+func newSpaceMeter(cfg Config) *spaceMeter {
+	m := &spaceMeter{freeBytes: func() (uint64, bool) { return FreeBytes(cfg.Dir) }, reserveBytes: logReserveBytes}
+	if cfg.FreeBytes != nil {
+		m.freeBytes = func() (uint64, bool) { return cfg.FreeBytes(), true }
+	}
+	if cfg.LogStore == LogStoreWAL {
+		m.reserveBytes += uint64(cfg.SegmentBytes)
+	}
+	return m
+}
+
+// measure returns the state of the disk, or false if it is unknown. A snapshot that is being written uses the space
+// that was reserved for it, so it does not make the disk nearly full.
+func (m *spaceMeter) measure() (Space, bool) {
+	forSnapshot := max(0, m.newestBytes.Load()-m.unfinishedBytes.Load())
+	free, known := m.freeBytes()
+	space := Space{Free: free, Reserve: m.reserveBytes + uint64(forSnapshot)}
+	m.nearlyFull.Store(known && space.IsNearlyFull())
+	return space, known
+}
+
+// checkSpaceForSnapshot returns ErrNoSpaceForSnapshot unless a snapshot may grow by the given number of bytes.
+func (m *spaceMeter) checkSpaceForSnapshot(bytes int64) error {
+	if free, known := m.freeBytes(); known && free < snapshotFloorBytes+uint64(bytes) {
+		return fmt.Errorf("%w: %d MiB are free", ErrNoSpaceForSnapshot, free>>20)
+	}
+	return nil
+}

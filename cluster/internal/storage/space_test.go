@@ -1,0 +1,108 @@
+package storage_test
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
+)
+
+// openWithFreeBytes opens a store whose disk reports the returned number as its free space.
+func openWithFreeBytes(t *testing.T, cfg storage.Config) (*storage.Storage, *atomic.Uint64) {
+	t.Helper()
+	free := new(atomic.Uint64)
+	free.Store(1 << 30)
+	cfg.FreeBytes = free.Load
+	s := open(t, cfg)
+	t.Cleanup(func() { closeStore(t, s) })
+	return s, free
+}
+
+func TestSpace_ReservesLogSegmentAndSnapshot(t *testing.T) {
+	t.Parallel()
+	eachKind(t, func(t *testing.T, kind string) {
+		cfg := config(t, kind)
+		s, _ := openWithFreeBytes(t, cfg)
+		forLog := uint64(64 << 20)
+		if kind == storage.LogStoreWAL {
+			forLog += uint64(cfg.SegmentBytes)
+		}
+		wantReserve := func(when string, forSnapshot uint64) {
+			t.Helper()
+			if space, _ := s.MeasureSpace(); space.Reserve != forLog+forSnapshot {
+				t.Errorf("%s: reserve %d, want %d", when, space.Reserve, forLog+forSnapshot)
+			}
+		}
+		wantReserve("without a snapshot", 0)
+		snapshot(t, s, 5, 1)
+		wantReserve("with a snapshot of 5 bytes", 5)
+		next := begin(t, s, 6, 1)
+		if _, err := next.Write([]byte("st")); err != nil {
+			t.Fatal(err)
+		}
+		wantReserve("2 bytes into the next snapshot", 3)
+		if err := next.Cancel(); err != nil {
+			t.Fatal(err)
+		}
+		wantReserve("after it was cancelled", 5)
+	})
+}
+
+func TestSpace_SnapshotLeavesSpaceForLog(t *testing.T) {
+	t.Parallel()
+	s, free := openWithFreeBytes(t, config(t, storage.LogStoreBoltDB))
+	free.Store(20 << 20)
+	sink := begin(t, s, 5, 1)
+	chunk := make([]byte, 64<<10)
+	var err error
+	for err == nil && free.Load() >= 16<<20 {
+		var n int
+		n, err = sink.Write(chunk)
+		free.Store(free.Load() - uint64(n))
+	}
+	if left := free.Load() >> 20; !errors.Is(err, storage.ErrNoSpaceForSnapshot) || left < 16 || left > 17 {
+		t.Errorf("the snapshot ended with %v and left %d MiB, want ErrNoSpaceForSnapshot and 16 to 17", err, left)
+	}
+	if err := sink.Cancel(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestSpace_NearlyFullDiskCompactsEarly(t *testing.T) {
+	t.Parallel()
+	s, free := openWithFreeBytes(t, config(t, storage.LogStoreBoltDB))
+	snapshot(t, s, 1, 1)
+	snapshot(t, s, 2, 1)
+	var logs []*raft.Log
+	for index := range uint64(1024) {
+		logs = append(logs, &raft.Log{Index: 3 + index, Term: 1, Data: make([]byte, 8<<10)})
+	}
+	store(t, s, logs)
+	trigger := s.SnapshotTrigger()
+	s.MeasureSpace()
+	usual := trigger.TrailingLogs()
+	if trigger.ShouldSnapshot() {
+		t.Error("8 MiB of log trigger a snapshot on an empty disk")
+	}
+
+	free.Store(60 << 20)
+	s.MeasureSpace()
+	if !trigger.ShouldSnapshot() || trigger.TrailingLogs() > usual/8 {
+		t.Errorf("snapshot %v with %d trailing entries, want true with at most %d",
+			trigger.ShouldSnapshot(), trigger.TrailingLogs(), usual/8)
+	}
+	sink := begin(t, s, 1000, 1)
+	if got := listed(t, s); !slices.Equal(got, []uint64{2}) {
+		t.Errorf("snapshots %v while the next one is written, want [2]", got)
+	}
+	if err := sink.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := listed(t, s); !slices.Equal(got, []uint64{1000}) {
+		t.Errorf("snapshots %v, want [1000]", got)
+	}
+}
