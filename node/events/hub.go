@@ -23,8 +23,8 @@ type Hub struct {
 	authorizer *access.Authorizer
 
 	buffer        *Buffer
-	generation    uint64        // the state machine's restore generation; owned by the apply goroutine
-	slots         chan struct{} // semaphore for subscribers
+	generation    uint64 // the state machine's restore generation; owned by the apply goroutine
+	slots         *streamSlots
 	snapshotSlots chan struct{} // semaphore for subscribers that are receiving a snapshot
 }
 
@@ -44,7 +44,7 @@ func NewHub(c Config) *Hub {
 	h := &Hub{
 		core: c.Core, fsm: c.FSM, log: c.Log, authorizer: c.Authorizer,
 		buffer:        New(c.BufferBytes),
-		slots:         make(chan struct{}, c.MaxSubscribers),
+		slots:         newStreamSlots(c.MaxSubscribers),
 		snapshotSlots: make(chan struct{}, maxSnapshotStreams),
 	}
 	h.OnRestore()
@@ -71,7 +71,7 @@ func (h *Hub) OnRestore() {
 func (h *Hub) Collectors() []prometheus.Collector {
 	return metric.Set{metric.CollectorFunc(func(out metric.SampleWriter) {
 		bytes, _ := h.buffer.Usage()
-		out.Gauge("event_subscribers", "Open streams of events at this node.", float64(len(h.slots)))
+		out.Gauge("event_subscribers", "Open streams of events at this node.", float64(h.slots.count()))
 		out.Gauge("event_bytes", "Memory of the recent events buffered for subscribers.", float64(bytes))
 	})}
 }
@@ -92,7 +92,7 @@ const (
 // snapshot of the active sessions if o.State is set or that position is no longer available. It requires a key with
 // ScopeRead or ScopeActForUsers; the latter hides client addresses, user agents and other policies. The call counts as
 // a use of the key, and so does every minute that the stream stays open. CodeOverloaded: this node has
-// Config.MaxSubscribers streams open.
+// Config.MaxSubscribers streams open, or the caller's user has its share of them.
 func (h *Hub) Subscribe(ctx context.Context, c contract.Call, o session.SubscribeOptions) (session.EventStream, error) {
 	ctx, cancel := h.core.WithTimeout(ctx)
 	defer cancel()
@@ -106,14 +106,13 @@ func (h *Hub) Subscribe(ctx context.Context, c contract.Call, o session.Subscrib
 	if p.ByPassword() {
 		return nil, session.Invalid("Credentials", "cannot be rechecked while a stream is open; use a key")
 	}
-	select {
-	case h.slots <- struct{}{}:
-	default:
+	user := p.Session().User
+	if !h.slots.take(user) {
 		return nil, errTooManySubscribers()
 	}
-	stream := &subscriber{hub: h, caller: p, history: h.core.LogHistoryID(), lastTouch: time.Now()}
+	stream := &subscriber{hub: h, caller: p, user: user, history: h.core.LogHistoryID(), lastTouch: time.Now()}
 	if err := stream.start(ctx, o); err != nil {
-		<-h.slots
+		h.slots.release(user)
 		return nil, err
 	}
 	return stream, nil

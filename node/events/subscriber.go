@@ -14,6 +14,7 @@ import (
 // subscriber implements session.EventStream. It sends the snapshot, if it has one, and then the events from its reader.
 type subscriber struct {
 	hub     *Hub
+	user    string // the caller's name when the stream began
 	caller  *access.Principal
 	history string
 	reader  *Reader
@@ -59,7 +60,7 @@ func (s *subscriber) start(ctx context.Context, o session.SubscribeOptions) erro
 // Close implements session.EventStream.
 func (s *subscriber) Close() {
 	s.releaseSnapshot()
-	<-s.hub.slots
+	s.hub.slots.release(s.user)
 }
 
 // Next implements session.EventStream.
