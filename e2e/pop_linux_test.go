@@ -18,7 +18,7 @@ import (
 // Workers pop at the leader while both followers are frozen for longer than the request timeout.
 func TestPop_SurvivesFrozenFollowers(t *testing.T) {
 	t.Parallel()
-	const jobs, workers, freeze = 2000, 30, 7 * time.Second
+	const jobs, workers, freeze = 2000, 30, 12 * time.Second
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(3)
 	leader := c.leader(c.admin())
 	options := c.addApplication("queue")

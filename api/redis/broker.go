@@ -142,7 +142,7 @@ func (b *pubsubBroker) fanOutPendingMessages() {
 		}
 		b.unrefMessage(m)
 	}
-	if len(inbox) > 0 && len(b.subscribers) > 0 && int64(b.account.usedBytes()) > b.account.budget.limitOf(b.account.app)/2 {
+	if len(inbox) > 0 && len(b.subscribers) > 0 && b.account.holdsHalfOfLimit() {
 		b.disconnectSlowestSubscribers()
 	}
 }

@@ -14,14 +14,8 @@ type memoryBudget struct {
 	held int64
 }
 
-// limitOf returns how much an application may hold: half of what the others leave free, so that some memory always
+// limitLocked returns how much an application may hold: half of what the others leave free, so that some memory always
 // remains for one more.
-func (b *memoryBudget) limitOf(app *sharedApplicationState) int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.limitLocked(app)
-}
-
 func (b *memoryBudget) limitLocked(app *sharedApplicationState) int64 {
 	return (b.max - b.held + app.held) / 2
 }
@@ -82,6 +76,15 @@ func (a *memoryAccount) usedBytes() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.held
+}
+
+// holdsHalfOfLimit reports whether the account alone holds more than half of its application's limit.
+func (a *memoryAccount) holdsHalfOfLimit() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	return int64(a.held) > a.budget.limitLocked(a.app)/2
 }
 
 // assignToApp makes the account's memory count against the given application's share of the budget.

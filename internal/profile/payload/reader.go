@@ -160,8 +160,9 @@ func (r *Reader) spendDecodingBudget(work int) bool {
 // putMember sets a member of o, unless its name is not a string or no path can select it.
 func (r *Reader) putMember(o *object, name, value any) {
 	o.nonEmpty = true
-	if name, ok := name.(string); ok && len(name) <= maxNameBytes && r.filter.allows(name) && r.budget.charge(memberBytes) {
-		o.last = &member{name, value, o.last}
+	text, ok := name.(string)
+	if ok && len(text) <= maxNameBytes && r.filter.allows(text) && r.budget.charge(memberBytes) {
+		o.last = &member{text, value, o.last}
 	}
 }
 
