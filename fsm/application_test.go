@@ -103,9 +103,13 @@ func (a *shop) dryRun(op *fsmpb.Operation) fsm.DryRunResult {
 	return a.m.DryRun(fsm.LocalRunOptions{Key: keyOf(a.key), NowMS: a.clock}, transaction(0, op))
 }
 
+func (a *shop) dryRunUnlocked(tx *fsmpb.Transaction) fsm.DryRunResult {
+	return a.m.DryRunUnlocked(a.t.Context(), fsm.LocalRunOptions{Key: keyOf(a.key), NowMS: a.clock}, tx)
+}
+
 func (a *shop) wantText(n int, want string) {
 	a.t.Helper()
-	if got := a.dryRun(operation("get", sessionKey(n))).Replies[0].Str; got != want {
+	if got := a.dryRunUnlocked(transaction(0, operation("get", sessionKey(n)))).Replies[0].Str; got != want {
 		a.t.Fatalf("session %d has %q, want %q", n, got, want)
 	}
 }

@@ -6,14 +6,16 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/entry"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Apply releases the state's lock after this much work, which bounds how long reads wait. The state is consistent
 // whenever the lock is released, and each command is atomic.
 const (
-	commandsPerLock = 32
-	removalsPerLock = 8
+	commandsPerLock               = 32
+	removalsPerLock               = 8
+	workPerLock     keyspace.Work = 250_000 // of transactions
 	// removalsPerYield is how many sessions an entry removes before it yields the processor: about 0.25 ms of work.
 	removalsPerYield = 64
 )
@@ -42,6 +44,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	out.Batches = m.applyBatches(term, e.Batches, commands)
 	out.Events = s.events.take()
 	out.Ended = append(out.Ended, s.effects.ended...)
+	out.Work = s.effects.work
 	out.Emptied = s.effects.emptied
 	out.SealQueries, out.SealReplies = s.seals.TakeMessages()
 	return out, nil
@@ -86,11 +89,12 @@ func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int
 
 func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Result) {
 	for len(commands) > 0 {
-		n := commandsToApplyPerLock(commands)
+		s, n := stateOf(m), 0
+		limit, maxWork := commandsToApplyPerLock(commands), s.effects.work+workPerLock
 		m.withWriteLock(func() {
-			for i, c := range commands[:n] {
-				if err := stateOf(m).apply(c, results[i]); err != nil {
-					results[i].Rejection = errorToRejection(err)
+			for ; n < limit && s.effects.work < maxWork; n++ {
+				if err := s.apply(commands[n], results[n]); err != nil {
+					results[n].Rejection = errorToRejection(err)
 				}
 			}
 			m.publishSummary()
@@ -242,6 +246,7 @@ type ApplyResult struct {
 	// changed nothing, not even the clock.
 	Ignored bool
 	Batches []BatchResult
+	Work    keyspace.Work // of the transactions of applications
 	// Ended lists the expired sessions first, then those removed as side effects of commands, each in removal order.
 	Ended []EndedSession
 	// Emptied reports that an import began and discarded all users and sessions. They are not listed in Ended.

@@ -14,11 +14,13 @@ const (
 	ScriptDatabase     = appdb.ScriptDatabase
 	MetadataDatabase   = appdb.MetadataDatabase
 	UsersRecognisedKey = appdb.UsersRecognisedKey
+	MaxWork            = appdb.MaxWork
 	MaxPipelineWork    = appdb.MaxPipelineWork
 	MaxBatchTouches    = appdb.MaxBatchTouches
 
 	ErrFlushTooLarge = appdb.ErrFlushTooLarge
 	ErrOldGeneration = appdb.ErrOldGeneration
+	ErrTooMuchWork   = appdb.ErrTooMuchWork
 	ErrOutOfMemory   = appdb.ErrOutOfMemory
 )
 
@@ -58,6 +60,9 @@ func KeyFingerprint(hash session.KeyHash) uint64 { return appdb.KeyFingerprint(h
 
 // TimeOperation returns the operation that replaces TIME in a script, and replies with the given Unix microseconds.
 func TimeOperation(micros int64) *fsmpb.Operation { return appdb.TimeOperation(micros) }
+
+// MayWrite reports whether a transaction has an operation that can change the state.
+func MayWrite(tx *fsmpb.Transaction) bool { return appdb.MayWrite(tx) }
 
 // TxOutcomeFromProto converts an outcome from the log.
 func TxOutcomeFromProto(o *fsmpb.Outcome) TxOutcome { return appdb.OutcomeFromProto(o) }

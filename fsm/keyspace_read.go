@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"context"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -22,7 +24,8 @@ func applicationByKey(m *Machine, key session.KeyHash) *appdb.Application {
 	return nil
 }
 
-// DryRun runs a transaction on the current state and discards its writes.
+// DryRun runs a transaction on the current state and discards its writes. It holds the state's lock for a fraction of a
+// millisecond, and then gives up; see DryRunResult.Unfinished.
 func (m *Machine) DryRun(o LocalRunOptions, tx *fsmpb.Transaction) (out DryRunResult) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -32,6 +35,33 @@ func (m *Machine) DryRun(o LocalRunOptions, tx *fsmpb.Transaction) (out DryRunRe
 		return out
 	}
 	return stateOf(m).applications.DryRun(a, tx, o.NowMS, o.MaxValueBytes)
+}
+
+// DryRunUnlocked is DryRun for a transaction of any cost. It holds the state's lock only to load keys, and fails with
+// CodeOverloaded once ctx is done.
+func (m *Machine) DryRunUnlocked(ctx context.Context, o LocalRunOptions, tx *fsmpb.Transaction) (out DryRunResult) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	a := applicationByKey(m, o.Key)
+	if a == nil {
+		out.Err = session.ErrUnauthenticated()
+		return out
+	}
+	return stateOf(m).applications.DryRunUnlocked(a, tx, o.NowMS, o.MaxValueBytes, readLock(ctx, m))
+}
+
+// readLock returns the lock for a run that ends with ctx.
+func readLock(ctx context.Context, m *Machine) appdb.ReadLock {
+	return appdb.ReadLock{
+		Locker: m.mu.RLocker(),
+		Table:  func() *appdb.Table { return stateOf(m).applications },
+		Interrupted: func() error {
+			if ctx.Err() == nil {
+				return nil
+			}
+			return session.Errorf(session.CodeOverloaded, "the command did not finish in time and had no effect")
+		},
+	}
 }
 
 // IsLogout reports whether the only values that tx, a transaction of c, would store replace users' sessions with

@@ -1,14 +1,16 @@
 package fsm
 
 import (
+	"context"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// SpeculativeTx records the Redis commands of scripts that run outside the state machine. It locks the state for one
-// command at a time, so the replies are tentative until DryRun or Apply has reproduced them. Each transaction sees the
+// SpeculativeTx records the Redis commands of scripts that run outside the state machine. It locks the state only to
+// load a key, so the replies are tentative until DryRun or Apply has reproduced them. Each transaction sees the
 // writes of the earlier ones. A SpeculativeTx is not safe for concurrent use.
 type SpeculativeTx interface {
 	// Begin starts recording into a transaction that has no operations yet.
@@ -19,9 +21,9 @@ type SpeculativeTx interface {
 	RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error)
 	// EarliestTime returns the lowest time, in Unix microseconds, that follows those of all committed scripts.
 	EarliestTime() int64
-	// End finishes recording the transaction and stores the digest of its replies in it. It returns the transaction's cost
-	// in bytes processed.
-	End() (work int)
+	// End finishes recording the transaction and stores the digest of its replies in it. It returns the bytes that the
+	// transaction has read and allocated.
+	End() (bytes int)
 }
 
 // speculativeTx implements SpeculativeTx, which is an interface for the reason that stateOf gives.
@@ -59,7 +61,7 @@ func (t *speculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, erro
 	case a != t.script.Application():
 		return keyspace.Reply{}, session.Errorf(session.CodeUnavailable, "the node installed a snapshot; try again")
 	}
-	return t.script.Run(op)
+	return t.script.Run(op, readLock(context.Background(), t.m)) // MaxWork bounds a transaction with scripts
 }
 
 // EarliestTime implements SpeculativeTx.
@@ -68,4 +70,4 @@ func (t *speculativeTx) EarliestTime() int64 {
 }
 
 // End implements SpeculativeTx.
-func (t *speculativeTx) End() (work int) { return t.script.End() }
+func (t *speculativeTx) End() (bytes int) { return t.script.End() }

@@ -11,7 +11,9 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
-	r.Payload = &fsmpb.Result_Transact{Transact: s.applications.Transact(a, c, s.awaited)}
+	result, work := s.applications.Transact(a, c, s.awaited)
+	r.Payload = &fsmpb.Result_Transact{Transact: result}
+	s.effects.work += work
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -49,6 +50,7 @@ type observers struct {
 type entryEffects struct {
 	ended   []EndedSession
 	emptied bool
+	work    keyspace.Work
 }
 
 // newState returns the initial state, which holds only the policy "default".

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -61,6 +62,7 @@ type pubsubBroker struct {
 	lost    string // the reason why the inbox is incomplete
 
 	mu          sync.Mutex
+	matching    matchBudget
 	subscribers map[*subscriber]bool
 	topics      [topicKinds]map[string]map[*subscriber]bool
 }
@@ -135,15 +137,30 @@ func (b *pubsubBroker) fanOutPendingMessages() {
 	}
 	for _, m := range inbox {
 		b.fanOut(messageDelivery{m, channelTopic, m.channel})
-		for pattern := range b.topics[patternTopic] {
-			if keyspace.MatchChannel(pattern, m.channel) {
-				b.fanOut(messageDelivery{m, patternTopic, pattern})
-			}
-		}
+		b.fanOutToPatterns(m)
 		b.unrefMessage(m)
 	}
 	if len(inbox) > 0 && len(b.subscribers) > 0 && b.account.holdsHalfOfLimit() {
 		b.disconnectSlowestSubscribers()
+	}
+}
+
+// fanOutToPatterns disconnects the subscribers of the patterns for which the budget does not suffice.
+func (b *pubsubBroker) fanOutToPatterns(m *pubsubMessage) {
+	if len(b.topics[patternTopic]) == 0 {
+		return
+	}
+	b.matching.refill(time.Now())
+	for pattern, subscribers := range b.topics[patternTopic] {
+		matches, err := keyspace.MatchChannel(&b.matching, pattern, m.channel)
+		if err != nil {
+			for s := range subscribers {
+				s.disconnect(closedOverflow)
+			}
+			delete(b.topics[patternTopic], pattern) // it must cost nothing while its connections close
+		} else if matches {
+			b.fanOut(messageDelivery{m, patternTopic, pattern})
+		}
 	}
 }
 

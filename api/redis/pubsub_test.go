@@ -136,3 +136,18 @@ func TestNotifications_FollowTheSetting(t *testing.T) {
 	h.advance(101 * time.Millisecond)
 	subscriber.expect(`["pmessage" "*" "__keyevent@0__:expire" "k"]`, `["pmessage" "*" "__keyevent@0__:expired" "k"]`)
 }
+
+// No command pays for matching a notification, so the subscriber does.
+func TestPatternSubscriber_IsClosedIfMatchingIsTooExpensive(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	w, subscriber, bystander := h.open(), h.open(), h.open()
+	subscriber.play("-TOOLARGE a pattern…", "PSUBSCRIBE "+strings.Repeat("a", 1025))
+	subscriber.play(`["psubscribe"…`, "PSUBSCRIBE *"+strings.Repeat("a", 1000)+"b")
+	bystander.play(`["subscribe" "news" :1]`, "SUBSCRIBE news")
+	w.play("+OK", "CONFIG SET notify-keyspace-events K$")
+	w.play("+OK", "SET "+strings.Repeat("a", 60_000)+" v")
+	subscriber.expect(closed)
+	w.do("PUBLISH", "news", "1")
+	bystander.expect(`["message" "news" "1"]`)
+}

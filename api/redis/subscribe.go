@@ -44,7 +44,7 @@ func batchingSubscriptionHandler(execute func(*conn, subscriptionBatch)) func(*c
 
 func (b *subscriptionBatch) canAppend(r request) bool {
 	return r.command == b.command && len(r.args) > 0 && len(b.args) < maxBatchReplies &&
-		subscriptionMemoryBytes(r.args) <= maxTopicBytes
+		subscriptionMemoryBytes(r.args) <= keyspace.MaxPatternBytes // none that may be rejected for its size
 }
 
 func (c *conn) flushSubscriptionBatch() {
@@ -60,8 +60,15 @@ const (
 	subscriptionOverhead = 384
 	maxTopicBytes        = 16 << 10
 
-	errTopicTooLarge keyspace.Error = keyspace.CodeTooLarge + " a channel or pattern cannot exceed 16 KiB"
+	errTopicTooLarge keyspace.Error = keyspace.CodeTooLarge + " a channel cannot exceed 16 KiB"
 )
+
+func (kind topicKind) sizeLimit() (maxBytes int, exceeded error) {
+	if kind == patternTopic {
+		return keyspace.MaxPatternBytes, keyspace.ErrPatternTooLarge
+	}
+	return maxTopicBytes, errTopicTooLarge
+}
 
 func subscriptionMemoryBytes(names []string) (size int) {
 	for _, name := range names {
@@ -109,9 +116,10 @@ func (kind topicKind) subscribe(c *conn, r subscriptionBatch) {
 // queuing new messages for the subscriber. Finally it adds the subscriptions to the cluster-wide counts.
 func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 	s := c.subscriber
-	if slices.ContainsFunc(names, func(name string) bool { return len(name) > maxTopicBytes }) {
+	maxBytes, errTooLarge := kind.sizeLimit()
+	if slices.ContainsFunc(names, func(name string) bool { return len(name) > maxBytes }) {
 		c.keyspace.Report(session.IncidentTooLarge, "SUBSCRIBE")
-		return errTopicTooLarge
+		return errTooLarge
 	}
 	if err := s.registry.readBarrier(c.requestContext(), c.keyspace); err != nil {
 		return err

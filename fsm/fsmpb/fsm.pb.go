@@ -8414,8 +8414,8 @@ func (x *DeleteApplication) GetCaller() *Caller {
 	return nil
 }
 
-// Transact runs transactions of the caller's application, in order and each atomically. It stops at a conflict, and
-// after fsm.MaxPipelineWork.
+// Transact runs transactions of the caller's application, in order and each atomically. It stops at a conflict, at a
+// transaction that would exceed max_work, and after fsm.MaxPipelineWork.
 type Transact struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
@@ -8424,6 +8424,7 @@ type Transact struct {
 	Ticket        uint64                 `protobuf:"varint,4,opt,name=ticket,proto3" json:"ticket,omitempty"`                                      // from an earlier conflict; its reservation is released
 	Incidents     []*Incident            `protobuf:"bytes,5,rep,name=incidents,proto3" json:"incidents,omitempty"`                                 // that the node has counted
 	Application   string                 `protobuf:"bytes,6,opt,name=application,proto3" json:"application,omitempty"`                             // if the caller is the system
+	MaxWork       uint64                 `protobuf:"varint,7,opt,name=max_work,json=maxWork,proto3" json:"max_work,omitempty"`                     // of all transactions, as keyspace.Work; 0 = fsm.MaxWork
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8498,6 +8499,13 @@ func (x *Transact) GetApplication() string {
 		return x.Application
 	}
 	return ""
+}
+
+func (x *Transact) GetMaxWork() uint64 {
+	if x != nil {
+		return x.MaxWork
+	}
+	return 0
 }
 
 type Transaction struct {
@@ -8965,8 +8973,9 @@ func (x *Incident) GetCount() int64 {
 
 type TransactResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Outcomes      []*Outcome             `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"` // of the first transactions; the others were not run
-	Ticket        uint64                 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`    // if the next one has a conflict, and its keys were reserved
+	Outcomes      []*Outcome             `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`                                   // of the first transactions; the others were not run
+	Ticket        uint64                 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`                                      // if the next one has a conflict, and its keys were reserved
+	NeedsMoreWork bool                   `protobuf:"varint,3,opt,name=needs_more_work,json=needsMoreWork,proto3" json:"needs_more_work,omitempty"` // the next one was not run, because it would exceed max_work
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9013,6 +9022,13 @@ func (x *TransactResult) GetTicket() uint64 {
 		return x.Ticket
 	}
 	return 0
+}
+
+func (x *TransactResult) GetNeedsMoreWork() bool {
+	if x != nil {
+		return x.NeedsMoreWork
+	}
+	return false
 }
 
 // Outcome: see fsm.TxOutcome.
@@ -10776,14 +10792,15 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06caller\x18\x05 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"Z\n" +
 	"\x11DeleteApplication\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"\x9e\x02\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"\xb9\x02\n" +
 	"\bTransact\x121\n" +
 	"\x06caller\x18\x01 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\x12B\n" +
 	"\ftransactions\x18\x02 \x03(\v2\x1e.hydrastore.fsm.v1.TransactionR\ftransactions\x12&\n" +
 	"\x0fmax_value_bytes\x18\x03 \x01(\rR\rmaxValueBytes\x12\x16\n" +
 	"\x06ticket\x18\x04 \x01(\x04R\x06ticket\x129\n" +
 	"\tincidents\x18\x05 \x03(\v2\x1b.hydrastore.fsm.v1.IncidentR\tincidents\x12 \n" +
-	"\vapplication\x18\x06 \x01(\tR\vapplication\"\xfe\x01\n" +
+	"\vapplication\x18\x06 \x01(\tR\vapplication\x12\x19\n" +
+	"\bmax_work\x18\a \x01(\x04R\amaxWork\"\xfe\x01\n" +
 	"\vTransaction\x12<\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x1c.hydrastore.fsm.v1.OperationR\n" +
@@ -10828,10 +10845,11 @@ const file_fsm_proto_rawDesc = "" +
 	"\bIncident\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"`\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\x88\x01\n" +
 	"\x0eTransactResult\x126\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x1a.hydrastore.fsm.v1.OutcomeR\boutcomes\x12\x16\n" +
-	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\"\xce\x01\n" +
+	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12&\n" +
+	"\x0fneeds_more_work\x18\x03 \x01(\bR\rneedsMoreWork\"\xce\x01\n" +
 	"\aOutcome\x122\n" +
 	"\areplies\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.ReplyR\areplies\x12\x18\n" +
 	"\aaborted\x18\x02 \x01(\bR\aaborted\x12\x14\n" +

@@ -7561,6 +7561,11 @@ func (m *Transact) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MaxWork != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxWork))
+		i--
+		dAtA[i] = 0x38
+	}
 	if len(m.Application) > 0 {
 		i -= len(m.Application)
 		copy(dAtA[i:], m.Application)
@@ -8076,6 +8081,16 @@ func (m *TransactResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.NeedsMoreWork {
+		i--
+		if m.NeedsMoreWork {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x18
 	}
 	if m.Ticket != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Ticket))
@@ -12323,6 +12338,9 @@ func (m *Transact) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.MaxWork != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxWork))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -12512,6 +12530,9 @@ func (m *TransactResult) SizeVT() (n int) {
 	}
 	if m.Ticket != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Ticket))
+	}
+	if m.NeedsMoreWork {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -32324,6 +32345,25 @@ func (m *Transact) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Application = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxWork", wireType)
+			}
+			m.MaxWork = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MaxWork |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -33484,6 +33524,26 @@ func (m *TransactResult) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NeedsMoreWork", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NeedsMoreWork = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

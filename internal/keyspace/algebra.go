@@ -41,6 +41,7 @@ const (
 type scoredSet interface {
 	collection
 	score(name string) (float64, bool)
+	findCost(name string) Work // of score
 	scoredMembers() iter.Seq[scoredMember]
 }
 
@@ -54,8 +55,8 @@ func (s set) scoredMembers() iter.Seq[scoredMember] {
 	}
 }
 
-// chargeAccessCost counts one lookup or insertion of the member against the transaction's work limit.
-func (m scoredMember) chargeAccessCost(tx Tx) error { return tx.Charge(ElementCost + len(m.name)) }
+func (z sortedSet) findCost(name string) Work { return z.scores.findCost(name) }
+func (s set) findCost(name string) Work       { return s.members.findCost(name) }
 
 type setOperand struct {
 	scoredSet
@@ -89,13 +90,16 @@ type setOperation struct {
 
 func (c *setOperation) commandName() string { return string(c.op) + c.suffix }
 
-func (c *setOperation) parseOptions(args []string) (err error) {
+func (c *setOperation) parseOptions(m Meter, args []string) (err error) {
 	weighted := c.op != difference && c.suffix != "card"
 	for i := 0; i < len(args) && err == nil; i++ {
 		switch option, remaining := normalizeKeyword(args[i]), len(args)-i-1; {
 		case option == "weights" && weighted && remaining >= len(c.operands):
 			for j := range c.operands {
 				i++
+				if err := m.Charge(floatCost(args[i])); err != nil {
+					return err
+				}
 				if c.operands[j].weight, err = parseFloat(args[i]); err != nil {
 					return Error("ERR weight value is not a float")
 				}
@@ -170,7 +174,7 @@ func (c *setOperation) evaluate(tx Tx) (result []scoredMember, err error) {
 func (c *setOperation) belongsToResult(tx Tx, m *scoredMember) (bool, error) {
 	m.score = zeroIfNaN(c.weightedScore(c.operands[0], m.score))
 	for _, o := range c.operands[1:] {
-		if err := m.chargeAccessCost(tx); err != nil {
+		if err := tx.Charge(visitCost + o.findCost(m.name)); err != nil {
 			return false, err
 		}
 		score, found := o.score(m.name)
@@ -181,14 +185,14 @@ func (c *setOperation) belongsToResult(tx Tx, m *scoredMember) (bool, error) {
 			m.score = c.aggregateScores(m.score, c.weightedScore(o, score))
 		}
 	}
-	return true, m.chargeAccessCost(tx)
+	return true, chargeElements(tx, 1, readCost)
 }
 
 func (c *setOperation) computeUnion(tx Tx) (result []scoredMember, err error) {
 	indexes := map[string]int{}
 	for _, o := range c.operands {
 		for m := range o.scoredMembers() {
-			if err := m.chargeAccessCost(tx); err != nil {
+			if err := chargeElements(tx, 1, readCost+mapCost+Work(len(m.name))); err != nil {
 				return nil, err
 			}
 			m.score = zeroIfNaN(c.weightedScore(o, m.score))
@@ -213,12 +217,23 @@ func (c *setOperation) evaluateUnsortedSets(tx Tx, keys []string) (_ []scoredMem
 	return c.evaluate(tx)
 }
 
-func (op setOperator) computeSet(tx Tx, keys []string) (result set, err error) {
+func (op setOperator) computeSet(tx Tx, keys []string) (set, error) {
 	members, err := (&setOperation{op: op}).evaluateUnsortedSets(tx, keys)
-	for _, m := range members {
-		result = result.add(m.name)
+	if err != nil {
+		return set{}, err
 	}
-	return result, err
+	names := make([]string, len(members))
+	for i, m := range members {
+		names[i] = m.name
+	}
+	if len(names) <= maxSmall {
+		return set{}.addAll(tx, names)
+	}
+	if err := tx.Charge(newDictCost(len(names), totalNameBytes(members))); err != nil {
+		return set{}, err
+	}
+	result, err := dict[struct{}]{}.appendUnique(newMembers(names))
+	return set{result}, err
 }
 
 func combineSets(op setOperator, tx Tx, args []string) (Reply, error) {
@@ -243,7 +258,7 @@ func sintercard(tx Tx, args []string) (Reply, error) {
 		return Reply{}, Error("ERR Number of keys can't be greater than number of args")
 	}
 	c := setOperation{op: intersection, suffix: "card"}
-	if err := c.parseOptions(args[1+n:]); err != nil {
+	if err := c.parseOptions(tx, args[1+n:]); err != nil {
 		return Reply{}, err
 	}
 	members, err := c.evaluateUnsortedSets(tx, args[1:1+n])
@@ -264,7 +279,7 @@ func (c *setOperation) evaluateSortedSets(tx Tx, args []string) ([]scoredMember,
 	if c.operands, err = loadOperands[scoredSet](tx, args[1:1+n]); err != nil {
 		return nil, err
 	}
-	if err := c.parseOptions(args[1+n:]); err != nil {
+	if err := c.parseOptions(tx, args[1+n:]); err != nil {
 		return nil, err
 	}
 	if c.op != difference {
@@ -276,8 +291,15 @@ func (c *setOperation) evaluateSortedSets(tx Tx, args []string) ([]scoredMember,
 func combineSortedSets(op setOperator, tx Tx, args []string) (Reply, error) {
 	c := setOperation{op: op}
 	members, err := c.evaluateSortedSets(tx, args)
+	if err != nil {
+		return Reply{}, err
+	}
+	work := sortCost(len(members), totalNameBytes(members)) + Work(len(members))*memberCost(c.withScores)
+	if err := tx.Charge(work); err != nil {
+		return Reply{}, err
+	}
 	slices.SortFunc(members, scoredMember.compare)
-	return membersReply(members, c.withScores), err
+	return membersReply(members, c.withScores), nil
 }
 
 func storeSortedSets(op setOperator, tx Tx, args []string) (Reply, error) {

@@ -87,7 +87,7 @@ func bitcount(tx Tx, args []string) (Reply, error) {
 	}
 	part := r.resolveInString(len(s.value) * 8 / unit)
 	start, end := part.start*unit, part.end*unit
-	if err := tx.Charge((end - start) / 8); err != nil {
+	if err := tx.Charge(Work(end-start) / 8 * bitCountCost); err != nil {
 		return Reply{}, err
 	}
 	onesBefore := func(bit int) int { return bits.OnesCount8(s.value.byteAt(bit/8) >> (8 - bit%8)) } // in its byte

@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -156,17 +155,4 @@ func arityError(name string) error {
 
 func unsupportedOptionError(name string) error {
 	return Error(CodeUnsupported + " option '" + strings.ToUpper(name) + "' is not supported")
-}
-
-// chargeUntrustedSize calls Tx.Charge with a client-controlled amount. It rejects amounts that could overflow the
-// transaction's running total.
-func chargeUntrustedSize(tx Tx, bytes int64) error {
-	if bytes >= 1<<30 {
-		return Error(CodeTooLarge + " the command would process too much data")
-	}
-	return tx.Charge(int(bytes))
-}
-
-func chargeElementCost(tx Tx, n int64) error {
-	return chargeUntrustedSize(tx, min(n, math.MaxInt32)*ElementCost)
 }

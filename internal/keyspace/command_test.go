@@ -107,17 +107,20 @@ func TestCommands_ChargeForUnboundedWork(t *testing.T) {
 			s.must(t, fmt.Sprintf(format, i))
 		}
 	}
-	s.budget = 10_000
+	s.budget = 19_000
 	for _, line := range []string{
 		"APPEND a x", "SETRANGE x 20000 x", "SETBIT x 200000 1", "BITCOUNT a", "HGETALL h", "HSCAN h 0 COUNT 900 MATCH x",
 		"HRANDFIELD h -2000", "SMEMBERS s", "SPOP s 900", "SUNIONSTORE x s", "SDIFF s s", "ZINTERCARD 2 z s",
-		"ZRANGESTORE x z 0 -1", "ZREMRANGEBYSCORE z 1 1", "LRANGE l 0 -1", "LREM l 0 x", "LTRIM l 0 600", "LPOP l 900",
+		"ZRANGESTORE x z 0 -1", "ZREMRANGEBYRANK z 0 500", "LRANGE l 0 -1", "LREM l 0 " + strings.Repeat("x", 64), "LPOP l 900",
 	} {
 		if got := s.run(strings.Fields(line)...); got.Str != errBudget.Error() || s.writes > 0 {
 			t.Errorf("%s: got %.60s and %d writes, want %v", line, keyspacetest.Format(got), s.writes, errBudget)
 		}
 	}
-	for _, line := range []string{"ZCOUNT z 1 1", "ZRANGEBYSCORE z 1 1 LIMIT 900 5", "LTRIM l 1 -1", "LTRIM l 0 1"} {
+	s.budget = 30_000
+	for _, line := range []string{
+		"ZCOUNT z 1 1", "ZRANGEBYSCORE z 1 1 LIMIT 900 5", "LTRIM l 1 -1", "LTRIM l 0 600", "ZREMRANGEBYSCORE z 1 1",
+	} {
 		s.must(t, line)
 	}
 }
@@ -140,7 +143,7 @@ func FuzzCommands(f *testing.F) {
 			if i := g.IntN(16); 0 < i && i < len(command) {
 				command[i] = arg
 			}
-			s.budget = []int{200, 1 << 20, 1 << 20}[g.IntN(3)]
+			s.budget = []int{g.IntN(5000), 1 << 24, 1 << 24}[g.IntN(3)]
 			checkReplicated(t, s, command, g.Uint64())
 		}
 	})

@@ -51,7 +51,11 @@ func increment(delta int64, tx Tx, args []string) (Reply, error) {
 }
 
 func incrbyfloat(s keyWithValue[String], args []string) (Reply, error) {
-	current, err := parseLongDouble(valueOrZeroString(s.value, s.exists))
+	stored := valueOrZeroString(s.value, s.exists)
+	if err := s.tx.Charge(longDoubleCost(stored) + longDoubleCost(args[0])); err != nil {
+		return Reply{}, err
+	}
+	current, err := parseLongDouble(stored)
 	if err != nil {
 		return Reply{}, err
 	}

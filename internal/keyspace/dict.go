@@ -49,8 +49,7 @@ func (d dict[V]) all() iter.Seq[dictEntry[V]] { return d.entries.allFrom(0) }
 func (d dict[V]) find(name string) (index int, found bool) {
 	want := dictEntry[V]{hash: hashName(name), name: name}
 	if d.len() > maxSmall {
-		index = d.entries.search(func(e dictEntry[V]) bool { return e.compare(want) >= 0 })
-		return index, index < d.len() && d.entries.at(index).name == name
+		return d.search(want)
 	}
 	for e := range d.entries.allFrom(0) {
 		if e.hash == want.hash && e.name == name {
@@ -59,6 +58,12 @@ func (d dict[V]) find(name string) (index int, found bool) {
 		index++
 	}
 	return index, false
+}
+
+// search is find for a large dict.
+func (d dict[V]) search(want dictEntry[V]) (index int, found bool) {
+	index = d.entries.search(func(e dictEntry[V]) bool { return e.compare(want) >= 0 })
+	return index, index < d.len() && d.entries.at(index).compare(want) == 0
 }
 
 func (d dict[V]) get(name string) (value V, found bool) {
@@ -79,6 +84,126 @@ func (d dict[V]) insert(i int, name string, value V) dict[V] {
 	return d
 }
 
+// appendUnique adds entries with new names, of which it takes ownership. A small dict keeps their order.
+func (d dict[V]) appendUnique(entries []dictEntry[V]) (dict[V], error) {
+	want := d.len() + len(entries)
+	if d.len() > 0 {
+		d, _ = d.putAll(Unmetered{}, entries, func(V) {})
+		if d.len() != want {
+			return d, errDuplicate
+		}
+		return d, nil
+	}
+	for i := range entries {
+		entries[i].hash = hashName(entries[i].name)
+		d.nameBytes += allocSize(entries[i].name)
+	}
+	if want <= maxSmall {
+		d.entries = newTree(entries)
+	}
+	slices.SortFunc(entries, dictEntry[V].compare)
+	if len(slices.CompactFunc(entries, func(a, b dictEntry[V]) bool { return a.compare(b) == 0 })) != want {
+		return d, errDuplicate
+	}
+	if want > maxSmall {
+		d.entries = newTree(entries)
+	}
+	return d, nil
+}
+
+// findCost returns the cost of find.
+func (d dict[V]) findCost(name string) Work {
+	if d.len() <= maxSmall {
+		return levelCost + Work(d.len())*linearStepCost + Work(len(name))*nameByteCost
+	}
+	return searchCost(d.len()) + Work(len(name))*nameByteCost
+}
+
+// chargeFinds charges for finding each of the names.
+func (d dict[V]) chargeFinds(m Meter, names []string) error {
+	var work Work
+	for _, name := range names {
+		work += d.findCost(name)
+	}
+	return m.Charge(work)
+}
+
+// putCost returns the cost of finding one name, and inserting or replacing it.
+func (d dict[V]) putCost(name string) Work {
+	return d.findCost(name) + insertCost + editCost(d.len(), 1)
+}
+
+// growthCost returns what insert costs in addition if it turns a small dict into a large one.
+func (d dict[V]) growthCost() Work {
+	if d.len() != maxSmall {
+		return 0
+	}
+	return sortCost(d.len(), 0)
+}
+
+// putAll sets the values of names; of equal names the last one counts. It takes ownership of the entries, and sets
+// their hashes. It calls replaced with each value that it overwrites or skips.
+func (d dict[V]) putAll(m Meter, entries []dictEntry[V], replaced func(V)) (dict[V], error) {
+	for ; len(entries) > 0 && (d.len() <= maxSmall || len(entries) == 1); entries = entries[1:] {
+		e := entries[0]
+		if err := m.Charge(d.putCost(e.name)); err != nil {
+			return d, err
+		}
+		i, found := d.find(e.name)
+		if found {
+			replaced(d.entries.at(i).value)
+			d = d.replace(i, e.value)
+			continue
+		}
+		if err := m.Charge(d.growthCost()); err != nil {
+			return d, err
+		}
+		d = d.insert(i, e.name, e.value)
+	}
+	if len(entries) == 0 {
+		return d, nil
+	}
+	return d.merge(m, entries, replaced)
+}
+
+// merge is putAll for a large dict.
+func (d dict[V]) merge(m Meter, entries []dictEntry[V], replaced func(V)) (dict[V], error) {
+	work := sortCost(len(entries), 0) + editCost(d.len(), len(entries))
+	for _, e := range entries {
+		work += d.findCost(e.name) + insertCost
+	}
+	if err := m.Charge(work); err != nil {
+		return d, err
+	}
+	order := make([]int, len(entries))
+	for i := range entries {
+		entries[i].hash = hashName(entries[i].name)
+		order[i] = i
+	}
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(entries[i].compare(entries[j]), i-j) })
+	edits := make([]edit[dictEntry[V]], 0, len(entries))
+	for position, i := range order {
+		e := &entries[i]
+		if position+1 < len(order) && e.compare(entries[order[position+1]]) == 0 {
+			replaced(e.value)
+			continue
+		}
+		index, found := d.search(*e)
+		span := indexSpan{index, index}
+		if found {
+			old := d.entries.at(index)
+			replaced(old.value)
+			e.name = old.name
+			span.end++
+		} else {
+			d.nameBytes += allocSize(e.name)
+		}
+		edits = append(edits, edit[dictEntry[V]]{span, entries[i : i+1]})
+	}
+	d.entries = d.entries.edit(edits...)
+	return d, nil
+}
+
 func (d dict[V]) sortedByHash() *tree[dictEntry[V]] {
 	return newTree(slices.SortedFunc(d.all(), dictEntry[V].compare))
 }
@@ -90,11 +215,44 @@ func (d dict[V]) replace(i int, value V) dict[V] {
 	return d
 }
 
-func (d dict[V]) remove(i int) dict[V] {
-	return dict[V]{entries: d.entries.remove(i), nameBytes: d.nameBytes - allocSize(d.entries.at(i).name)}
+// removeAll removes those of the names that exist, and returns their entries.
+func (d dict[V]) removeAll(m Meter, names []string) (dict[V], []dictEntry[V], error) {
+	if err := d.chargeFinds(m, names); err != nil {
+		return d, nil, err
+	}
+	var indexes []int
+	for _, name := range names {
+		if i, found := d.find(name); found {
+			indexes = append(indexes, i)
+		}
+	}
+	if err := m.Charge(sortCost(len(indexes), 0) + editCost(d.len(), len(indexes))); err != nil {
+		return d, nil, err
+	}
+	slices.Sort(indexes)
+	indexes = slices.Compact(indexes)
+	removed := make([]dictEntry[V], len(indexes))
+	for i, index := range indexes {
+		removed[i] = d.entries.at(index)
+		d.nameBytes -= allocSize(removed[i].name)
+	}
+	d.entries = d.entries.removeAll(indexes)
+	return d, removed, nil
 }
 
-// readAll returns all entries, and counts them against the transaction's work limit.
+// filter returns the entries that keep accepts, in the same order. It visits all entries.
+func (d dict[V]) filter(keep func(*dictEntry[V]) bool) dict[V] {
+	d.entries = d.entries.filter(func(e *dictEntry[V]) bool {
+		if keep(e) {
+			return true
+		}
+		d.nameBytes -= allocSize(e.name)
+		return false
+	})
+	return d
+}
+
+// readAll returns all entries, and charges for them.
 func (d dict[V]) readAll(tx Tx) ([]dictEntry[V], error) {
-	return d.entries.readSpan(tx, indexSpan{0, d.len()})
+	return d.entries.readSpan(tx, indexSpan{0, d.len()}, readCost)
 }

@@ -148,6 +148,9 @@ func move(tx Tx, args []string) (Reply, error) {
 const scanBatch = 128
 
 func matchingKeys(tx Tx, args []string) (Reply, error) {
+	if err := checkPattern(args[0]); err != nil {
+		return Reply{}, err
+	}
 	var all []string
 	for cursor := uint64(0); ; {
 		keys, next, err := tx.Scan(cursor, scanBatch, args[0], TypeNone)

@@ -80,59 +80,74 @@ func entryName[V any](e dictEntry[V]) Reply { return Bulk(e.name) }
 func entryValue(e dictEntry[string]) Reply  { return Bulk(e.value) }
 
 // With returns a copy of the hash in which the field has the value.
-func (h Hash) With(field, value string) Hash { return h.put(field, value) }
+func (h Hash) With(field, value string) Hash {
+	h, _ = h.put(Unmetered{}, field, value)
+	return h
+}
+
+// newFields copies alternating fields and values, and returns the size of the values.
+func newFields(pairs []string) (fields []dictEntry[string], valueBytes int) {
+	fields = make([]dictEntry[string], 0, len(pairs)/2)
+	for pair := range slices.Chunk(pairs, 2) {
+		fields = append(fields, dictEntry[string]{name: strings.Clone(pair[0]), value: strings.Clone(pair[1])})
+		valueBytes += allocSize(pair[1])
+	}
+	return fields, valueBytes
+}
 
 // put sets alternating fields and values.
-func (h Hash) put(pairs ...string) Hash {
-	for pair := range slices.Chunk(pairs, 2) {
-		field, value := pair[0], strings.Clone(pair[1])
-		h.valueBytes += allocSize(value)
-		if i, found := h.fields.find(field); found {
-			h.valueBytes -= allocSize(h.fields.entries.at(i).value)
-			h.fields = h.fields.replace(i, value)
-		} else {
-			h.fields = h.fields.insert(i, strings.Clone(field), value)
-		}
-	}
-	return h
+func (h Hash) put(m Meter, pairs ...string) (_ Hash, err error) {
+	fields, valueBytes := newFields(pairs)
+	h.valueBytes += valueBytes
+	h.fields, err = h.fields.putAll(m, fields, func(old string) { h.valueBytes -= allocSize(old) })
+	return h, err
 }
 
-func (h Hash) remove(field string) Hash {
-	if i, found := h.fields.find(field); found {
-		h.valueBytes -= allocSize(h.fields.entries.at(i).value)
-		h.fields = h.fields.remove(i)
+func (h Hash) removeAll(m Meter, fields []string) (Hash, error) {
+	rest, removed, err := h.fields.removeAll(m, fields)
+	h.fields = rest
+	for _, e := range removed {
+		h.valueBytes -= allocSize(e.value)
 	}
-	return h
+	return h, err
 }
 
-func appendToHash(v Value, elements []string) (Value, error) {
-	return castValueOrEmpty[Hash](v).appendUniquePairs(elements)
+func appendToHash(v Value, elements []string) (_ Value, err error) {
+	h := castValueOrEmpty[Hash](v)
+	fields, valueBytes := newFields(elements)
+	h.valueBytes += valueBytes
+	h.fields, err = h.fields.appendUnique(fields)
+	return h, err
 }
 
-func (h Hash) appendUniquePairs(pairs []string) (Value, error) {
-	extended := h.put(pairs...)
-	if extended.Len() != h.Len()+len(pairs)/2 {
-		return nil, errDuplicate
+// storeField sets one field of a key's hash.
+func storeField(s keyWithValue[Hash], field, value, event string) error {
+	h, err := s.value.put(s.tx, field, value)
+	if err == nil {
+		s.storeValue(h, event)
 	}
-	return extended, nil
+	return err
 }
 
 func hget(s keyWithValue[Hash], args []string) (Reply, error) {
-	return bulkOrNull(s.value.Get(args[0])), nil
+	return bulkOrNull(s.value.Get(args[0])), s.value.fields.chargeFinds(s.tx, args)
 }
 
 func hmget(s keyWithValue[Hash], args []string) (Reply, error) {
+	if err := s.value.fields.chargeFinds(s.tx, args); err != nil {
+		return Reply{}, err
+	}
 	return arrayOf(args, func(field string) Reply { return bulkOrNull(s.value.Get(field)) }), nil
 }
 
 func hexists(s keyWithValue[Hash], args []string) (Reply, error) {
 	_, found := s.value.Get(args[0])
-	return boolAsIntReply(found), nil
+	return boolAsIntReply(found), s.value.fields.chargeFinds(s.tx, args)
 }
 
 func hstrlen(s keyWithValue[Hash], args []string) (Reply, error) {
 	value, _ := s.value.Get(args[0])
-	return Int(len(value)), nil
+	return Int(len(value)), s.value.fields.chargeFinds(s.tx, args)
 }
 
 func hgetall(s keyWithValue[Hash], _ []string) (Reply, error) {
@@ -158,7 +173,10 @@ func hset(name string, tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	h := s.value.put(args[1:]...)
+	h, err := s.value.put(tx, args[1:]...)
+	if err != nil {
+		return Reply{}, err
+	}
 	s.storeValue(h, "hset")
 	return Int(h.Len() - s.value.Len()), nil
 }
@@ -169,11 +187,10 @@ func hmset(tx Tx, args []string) (Reply, error) {
 }
 
 func hsetnx(s keyWithValue[Hash], args []string) (Reply, error) {
-	_, found := s.value.Get(args[0])
-	if !found {
-		s.storeValue(s.value.put(args...), "hset")
+	if _, found := s.value.Get(args[0]); found {
+		return Int(0), s.value.fields.chargeFinds(s.tx, args[:1])
 	}
-	return boolAsIntReply(!found), nil
+	return Int(1), storeField(s, args[0], args[1], "hset")
 }
 
 func hincrby(tx Tx, args []string) (Reply, error) {
@@ -185,6 +202,9 @@ func hincrby(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
+	if err := s.value.fields.chargeFinds(tx, args[1:2]); err != nil {
+		return Reply{}, err
+	}
 	n, err := ParseInt(valueOrZeroString(s.value.Get(args[1])))
 	if err != nil {
 		return Reply{}, Error("ERR hash value is not an integer")
@@ -192,11 +212,13 @@ func hincrby(tx Tx, args []string) (Reply, error) {
 	if n, err = addInts(n, delta); err != nil {
 		return Reply{}, err
 	}
-	s.storeValue(s.value.put(args[1], strconv.FormatInt(n, 10)), "hincrby")
-	return Int(n), nil
+	return Int(n), storeField(s, args[1], strconv.FormatInt(n, 10), "hincrby")
 }
 
 func hincrbyfloat(tx Tx, args []string) (Reply, error) {
+	if err := tx.Charge(longDoubleCost(args[2])); err != nil {
+		return Reply{}, err
+	}
 	delta, err := parseLongDouble(args[2])
 	if err != nil {
 		return Reply{}, err
@@ -208,7 +230,11 @@ func hincrbyfloat(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	current, err := parseLongDouble(valueOrZeroString(s.value.Get(args[1])))
+	stored := valueOrZeroString(s.value.Get(args[1]))
+	if err := tx.Charge(s.value.fields.findCost(args[1]) + longDoubleCost(stored)); err != nil {
+		return Reply{}, err
+	}
+	current, err := parseLongDouble(stored)
 	if err != nil {
 		return Reply{}, Error("ERR hash value is not a float")
 	}
@@ -216,6 +242,5 @@ func hincrbyfloat(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s.storeValue(s.value.put(args[1], sum), "hincrbyfloat")
-	return Bulk(sum), nil
+	return Bulk(sum), storeField(s, args[1], sum, "hincrbyfloat")
 }

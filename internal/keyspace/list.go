@@ -23,34 +23,28 @@ func listCommands() []Command {
 	}
 }
 
-type list struct {
-	items *tree[string]
-	bytes int
-}
+type list struct{ items *tree[string] }
 
 func (list) Type() Type                   { return TypeList }
 func (l list) Len() int                   { return l.items.len() }
-func (l list) Size() int                  { return treeOverhead + l.Len()*listElementOverhead + l.bytes }
 func (l list) Elements() iter.Seq[string] { return l.items.allFrom(0) }
 
-// insert takes ownership of the elements.
-func (l list) insert(i int, elements ...string) list {
-	for _, element := range elements {
-		l.bytes += allocSize(element)
+func (l list) Size() int {
+	if l.items == nil {
+		return listOverhead
 	}
-	l.items = l.items.insert(i, elements...)
-	return l
+	return listOverhead + l.Len()*listElementOverhead + l.items.bytes
 }
+
+// insert takes ownership of the elements.
+func (l list) insert(i int, elements ...string) list { return list{l.items.insert(i, elements...)} }
 
 func appendToList(v Value, elements []string) (Value, error) {
 	return castValueOrEmpty[list](v).push(tail, elements...), nil
 }
 
 func (l list) push(end headOrTail, elements ...string) list {
-	copies := make([]string, len(elements))
-	for i, element := range elements {
-		copies[i] = strings.Clone(element)
-	}
+	copies := cloneAll(elements)
 	if end == tail {
 		return l.insert(l.Len(), copies...)
 	}
@@ -58,30 +52,10 @@ func (l list) push(end headOrTail, elements ...string) list {
 	return l.insert(0, copies...)
 }
 
-func (l list) remove(i int) list {
-	return list{items: l.items.remove(i), bytes: l.bytes - allocSize(l.items.at(i))}
-}
+func (l list) removeSpan(s indexSpan) list { return list{l.items.removeSpan(s)} }
 
-func (l list) removeSpan(s indexSpan) list {
-	for range s.len() {
-		l = l.remove(s.start)
-	}
-	return l
-}
-
-// trim returns the list reduced to the index range keep. It visits the kept or the removed elements, whichever are
-// fewer.
-func (l list) trim(tx Tx, keep indexSpan) (list, error) {
-	removed := l.Len() - keep.len()
-	if keep.len() < removed {
-		kept, err := l.items.readSpan(tx, keep)
-		return list{}.insert(0, kept...), err
-	}
-	if err := chargeElementCost(tx, int64(removed)); err != nil {
-		return l, err
-	}
-	return l.removeSpan(indexSpan{keep.end, l.Len()}).removeSpan(indexSpan{0, keep.start}), nil
-}
+// chargeEdits charges for n consecutive edits, each at one place of the list.
+func (l list) chargeEdits(m Meter, n Work) error { return m.Charge(n * editCost(l.Len(), 1)) }
 
 // listSearch describes a search for the occurrences of an element.
 type listSearch struct {
@@ -98,19 +72,29 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 	if q.maxLen > 0 {
 		n = clampCount(q.maxLen, n)
 	}
-	for step := 0; step < n && (q.count == 0 || int64(len(indexes)) < q.count); step++ {
-		i := indexSpan{step, step + 1}.relativeToHead(q.from, l.Len()).start
-		element := l.items.at(i)
-		// Bytes are charged at 1/16 of the usual cost, because comparing is far cheaper than allocating.
-		if err := tx.Charge(ElementCost + min(len(element), len(q.element))/16); err != nil {
+	const elementsPerStep = 128
+	elements := make([]string, 0, elementsPerStep)
+	for done := 0; done < n; done += elementsPerStep {
+		part := indexSpan{done, min(done+elementsPerStep, n)}.relativeToHead(q.from, l.Len())
+		if err := tx.Charge(Work(part.len()) * (listSearchCost + compareCost(len(q.element)))); err != nil {
 			return nil, err
 		}
-		if element != q.element {
-			continue
-		}
-		q.skip--
-		if q.skip < 0 {
-			indexes = append(indexes, i)
+		elements = l.items.appendSpan(elements[:0], part)
+		for step, element := range reverseIfTail(q.from, elements) {
+			if element != q.element {
+				continue
+			}
+			q.skip--
+			if q.skip >= 0 {
+				continue
+			}
+			if err := chargeElements(tx, 1, readCost); err != nil {
+				return nil, err
+			}
+			indexes = append(indexes, indexSpan{done + step, done + step + 1}.relativeToHead(q.from, l.Len()).start)
+			if int64(len(indexes)) == q.count {
+				return indexes, nil
+			}
 		}
 	}
 	return indexes, nil
@@ -119,6 +103,9 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 func listPush(end headOrTail, tx Tx, args []string) (Reply, error) {
 	s, err := loadKey[list](tx, args[0])
 	if err != nil {
+		return Reply{}, err
+	}
+	if err := s.value.chargeEdits(tx, 1); err != nil {
 		return Reply{}, err
 	}
 	l := s.value.push(end, args[1:]...)
@@ -147,7 +134,7 @@ func lindex(s keyWithValue[list], args []string) (Reply, error) {
 	if err != nil || !inRange {
 		return Reply{}, err
 	}
-	return Bulk(s.value.items.at(i)), nil
+	return Bulk(s.value.items.at(i)), s.tx.Charge(searchCost(s.value.Len()))
 }
 
 func lset(s keyWithValue[list], args []string) (Reply, error) {
@@ -160,7 +147,10 @@ func lset(s keyWithValue[list], args []string) (Reply, error) {
 	case !inRange:
 		return Reply{}, Error("ERR index out of range")
 	}
-	s.storeValue(s.value.remove(i).insert(i, strings.Clone(args[1])), "lset")
+	if err := s.value.chargeEdits(s.tx, 1); err != nil {
+		return Reply{}, err
+	}
+	s.storeValue(list{s.value.items.replace(i, strings.Clone(args[1]))}, "lset")
 	return OK(), nil
 }
 
@@ -176,6 +166,9 @@ func linsert(tx Tx, args []string) (Reply, error) {
 	pivot, err := s.value.find(tx, listSearch{element: args[2], count: 1})
 	if err != nil || len(pivot) == 0 {
 		return Int(-1), err
+	}
+	if err := s.value.chargeEdits(tx, 1); err != nil {
+		return Reply{}, err
 	}
 	s.storeValue(s.value.insert(pivot[0]+offset, strings.Clone(args[3])), "linsert")
 	return Int(s.value.Len() + 1), nil
@@ -196,7 +189,7 @@ func lrange(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	elements, err := s.value.items.readSpan(tx, part)
+	elements, err := s.value.items.readSpan(tx, part, readCost)
 	return arrayOf(elements, Bulk), err
 }
 
@@ -205,11 +198,10 @@ func ltrim(tx Tx, args []string) (Reply, error) {
 	if err != nil || !s.exists {
 		return OK(), err
 	}
-	l, err := s.value.trim(tx, keep)
-	if err != nil {
+	if err := s.value.chargeEdits(tx, 2*cutEdits); err != nil {
 		return Reply{}, err
 	}
-	s.storeValue(l, "ltrim")
+	s.storeValue(s.value.removeSpan(indexSpan{keep.end, s.value.Len()}).removeSpan(indexSpan{0, keep.start}), "ltrim")
 	return OK(), nil
 }
 
@@ -227,11 +219,10 @@ func lrem(tx Tx, args []string) (Reply, error) {
 	if err != nil || len(indexes) == 0 {
 		return Int(0), err
 	}
-	slices.Sort(indexes)
-	for _, i := range slices.Backward(indexes) {
-		l = l.remove(i)
+	if err := tx.Charge(editCost(l.Len(), len(indexes))); err != nil {
+		return Reply{}, err
 	}
-	s.storeValue(l, "lrem")
+	s.storeValue(list{l.items.removeAll(reverseIfTail(count < 0, indexes))}, "lrem")
 	return Int(len(indexes)), nil
 }
 

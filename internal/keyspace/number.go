@@ -100,6 +100,36 @@ func parseFloat(s string) (float64, error) {
 	return f.value, nil
 }
 
+// decimalPlaces bounds the digits that a number has when it is written without an exponent. s may be malformed.
+func decimalPlaces(s string) Work {
+	const longestExponent = len("e-32768")
+	end := s[max(0, len(s)-longestExponent):]
+	if i := strings.LastIndexAny(end, "eEpP"); i >= 0 {
+		exponent, _ := strconv.ParseInt(end[i+1:], 10, 16) // the nearest value if it is out of range
+		return Work(len(s)) + Work(max(exponent, -exponent))
+	}
+	if strings.ContainsAny(s[:min(len(s), longDoubleChars)], "eEpP") { // an exponent with leading zeros
+		return Work(len(s)) + math.MaxInt16
+	}
+	return Work(len(s))
+}
+
+// floatCost returns the cost of scanFloat. Beyond the digits of a uint64, strconv may need its decimal arithmetic.
+func floatCost(s string) Work {
+	const fastPlaces, maxPlaces, placeCost, byteCost = 19, 800, 100, 12
+	return formatCost + Work(len(s))*byteCost + min(max(decimalPlaces(s)-fastPlaces, 0), maxPlaces)*placeCost
+}
+
+// longDoubleCost returns the cost of parseLongDouble, and of formatting a sum of the same magnitude.
+func longDoubleCost(s string) Work {
+	const baseCost, placeCost, squaresPerUnit = 4000, 100, 16
+	if len(s) >= longDoubleChars {
+		return 0
+	}
+	places := decimalPlaces(s)
+	return baseCost + places*placeCost + places*min(places, longDoubleChars)/squaresPerUnit
+}
+
 // FormatFloat formats a number in the notation that Redis chooses for scores, with the fewest digits that parse back to
 // f. For a few numbers Redis (Grisu2) prints other final digits, which denote the same float64.
 func FormatFloat(f float64) string {

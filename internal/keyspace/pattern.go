@@ -1,35 +1,66 @@
 package keyspace
 
+// MaxPatternBytes bounds the glob patterns of clients.
+const MaxPatternBytes = 1024
+
+// ErrPatternTooLarge rejects a pattern of more than MaxPatternBytes.
+const ErrPatternTooLarge Error = CodeTooLarge + " a pattern cannot exceed 1,024 bytes"
+
+func checkPattern(pattern string) error {
+	if len(pattern) > MaxPatternBytes {
+		return ErrPatternTooLarge
+	}
+	return nil
+}
+
 // Match reports whether s matches a Redis glob pattern: * matches any bytes, ? one byte, [a-c] and [^a-c] one byte of a
-// class, and \ escapes the next byte. It takes O(len(pattern) * len(s)) time at worst; see [MatchCost].
+// class, and \ escapes the next byte. It takes O(len(pattern) * len(s)) time at worst, so use [MatchMetered] if a
+// client chooses both.
 func Match(pattern, s string) bool {
-	p, i := 0, 0
+	matches, _ := MatchMetered(Unmetered{}, pattern, s)
+	return matches
+}
+
+// MatchMetered is [Match] that charges its steps, and stops at the meter's error.
+func MatchMetered(m Meter, pattern, s string) (bool, error) {
+	const stepsPerCharge = 4096
+	p, i, steps := 0, 0, 0
 	star, resume := -1, 0 // the most recent *, and the index in s at which its match ends
 	for i < len(s) {
+		if steps >= stepsPerCharge {
+			if err := m.Charge(Work(steps) * matchStepCost); err != nil {
+				return false, err
+			}
+			steps = 0
+		}
 		if p < len(pattern) && pattern[p] == '*' {
 			star, resume = p, i
 			p++
-		} else if next, ok := matchByte(pattern, p, s[i]); ok {
+			steps++
+			if p == len(pattern) {
+				i = len(s)
+			}
+			continue
+		}
+		next, ok := matchByte(pattern, p, s[i])
+		steps += max(next-p, 1)
+		if ok {
 			p = next
 			i++
 		} else if star >= 0 {
 			resume++
 			p, i = star+1, resume
 		} else {
-			return false
+			break
 		}
 	}
 	for p < len(pattern) && pattern[p] == '*' {
 		p++
+		steps++
 	}
 	// In Redis, no pattern but "" and "*" matches the empty string.
-	return p == len(pattern) && (s != "" || len(pattern) <= 1)
-}
-
-// MatchCost returns the worst-case cost of [Match], for use with [Tx.Charge]. It is at most 1<<30.
-func MatchCost(pattern, s string) int {
-	const stepsPerByte = 16
-	return int(min(int64(len(pattern))*int64(len(s)+1)/stepsPerByte, 1<<30))
+	matches := i == len(s) && p == len(pattern) && (s != "" || len(pattern) <= 1)
+	return matches, m.Charge(visitCost + Work(steps)*matchStepCost)
 }
 
 // matchByte compares b with the token at index p of the pattern, and returns the index of the next token.

@@ -79,6 +79,15 @@ func parseTimeout(arg string) (time.Duration, error) {
 	return time.Duration(min(millis, centuryMillis)) * time.Millisecond, nil
 }
 
+// checkTimeout validates the timeout of a blocking command.
+func checkTimeout(m Meter, arg string) error {
+	if err := m.Charge(longDoubleCost(arg)); err != nil {
+		return err
+	}
+	_, err := parseTimeout(arg)
+	return err
+}
+
 // parsePopCount parses "[count]".
 func parsePopCount(args []string) (int64, error) {
 	switch len(args) {
@@ -110,7 +119,7 @@ type popRequest struct {
 }
 
 // parseMultiPop parses "numkeys key... side [COUNT count]", and validates the timeout.
-func parseMultiPop(t Type, timeout string, args []string) (r popRequest, err error) {
+func parseMultiPop(m Meter, t Type, timeout string, args []string) (r popRequest, err error) {
 	n, err := parseIntAtLeast(args[0], 1, errNumKeys)
 	if err != nil {
 		return r, err
@@ -132,8 +141,7 @@ func parseMultiPop(t Type, timeout string, args []string) (r popRequest, err err
 	if len(options) > 0 {
 		return r, ErrSyntax
 	}
-	_, err = parseTimeout(timeout)
-	return r, err
+	return r, checkTimeout(m, timeout)
 }
 
 // indexSpan returns the indexes to pop from n elements.
@@ -148,7 +156,10 @@ func (r popRequest) popFromList(tx Tx) (keyWithValue[list], []string, error) {
 		return s, nil, err
 	}
 	part := r.indexSpan(s.value.Len())
-	elements, err := s.value.items.readSpan(tx, part)
+	if err := s.value.chargeEdits(tx, min(Work(part.len()), cutEdits)); err != nil {
+		return s, nil, err
+	}
+	elements, err := s.value.items.readSpan(tx, part, readCost)
 	if len(elements) > 0 {
 		s.storeValue(s.value.removeSpan(part), r.end.pick("lpop", "rpop"))
 	}
@@ -160,8 +171,15 @@ func (r popRequest) popFromSortedSet(tx Tx) (keyWithValue[sortedSet], []scoredMe
 	if err != nil {
 		return s, nil, err
 	}
-	members, err := removeMembersByRank(tx, s, r.indexSpan(s.value.Len()), r.end.pick("zpopmin", "zpopmax"))
-	return s, reverseIfTail(r.end, members), err
+	part := r.indexSpan(s.value.Len())
+	members, err := s.value.ranks.readSpan(tx, part, readCost+formatCost)
+	if err != nil {
+		return s, nil, err
+	}
+	if err := removeMembersByRank(s, part, r.end.pick("zpopmin", "zpopmax")); err != nil {
+		return s, nil, err
+	}
+	return s, reverseIfTail(r.end, members), nil
 }
 
 // reverseIfTail reverses ascending items in place if they are wanted from the tail.
@@ -195,7 +213,7 @@ func listPop(end headOrTail, tx Tx, args []string) (Reply, error) {
 }
 
 func blockingListPop(end headOrTail, tx Tx, args []string) (Reply, error) {
-	if _, err := parseTrailingTimeout(args); err != nil {
+	if err := checkTimeout(tx, args[len(args)-1]); err != nil {
 		return Reply{}, err
 	}
 	s, elements, err := popRequest{args[:len(args)-1], end, 1}.popFromList(tx)
@@ -208,7 +226,7 @@ func blockingListPop(end headOrTail, tx Tx, args []string) (Reply, error) {
 func blmpop(tx Tx, args []string) (Reply, error) { return lmpop(args[0], tx, args[1:]) }
 
 func lmpop(timeout string, tx Tx, args []string) (Reply, error) {
-	r, err := parseMultiPop(TypeList, timeout, args)
+	r, err := parseMultiPop(tx, TypeList, timeout, args)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -229,7 +247,7 @@ func lmove(tx Tx, args []string) (Reply, error) {
 	to, toErr := parseHeadOrTail(TypeList, args[3])
 	err := cmp.Or(fromErr, toErr)
 	if err == nil && len(args) > 4 {
-		_, err = parseTrailingTimeout(args)
+		err = checkTimeout(tx, args[4])
 	}
 	if err != nil {
 		return Reply{}, err
@@ -242,8 +260,11 @@ func lmove(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	i := indexSpan{0, 1}.relativeToHead(from, source.value.Len()).start
-	element, rest := source.value.items.at(i), source.value.remove(i)
+	if err := cmp.Or(source.value.chargeEdits(tx, 1), target.value.chargeEdits(tx, 1)); err != nil {
+		return Reply{}, err
+	}
+	part := indexSpan{0, 1}.relativeToHead(from, source.value.Len())
+	element, rest := source.value.items.at(part.start), source.value.removeSpan(part)
 	if source.key == target.key {
 		target.value = rest
 	}
@@ -269,7 +290,7 @@ func zpop(end headOrTail, tx Tx, args []string) (Reply, error) {
 }
 
 func bzpop(end headOrTail, tx Tx, args []string) (Reply, error) {
-	if _, err := parseTrailingTimeout(args); err != nil {
+	if err := checkTimeout(tx, args[len(args)-1]); err != nil {
 		return Reply{}, err
 	}
 	s, members, err := popRequest{args[:len(args)-1], end, 1}.popFromSortedSet(tx)
@@ -282,7 +303,7 @@ func bzpop(end headOrTail, tx Tx, args []string) (Reply, error) {
 func bzmpop(tx Tx, args []string) (Reply, error) { return zmpop(args[0], tx, args[1:]) }
 
 func zmpop(timeout string, tx Tx, args []string) (Reply, error) {
-	r, err := parseMultiPop(TypeSortedSet, timeout, args)
+	r, err := parseMultiPop(tx, TypeSortedSet, timeout, args)
 	if err != nil {
 		return Reply{}, err
 	}

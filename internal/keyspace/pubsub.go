@@ -1,7 +1,7 @@
 package keyspace
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -26,57 +26,80 @@ type subscriberCounts []Hash
 
 func loadSubscriberCounts(tx Tx, prefix string) (all subscriberCounts) {
 	system := tx.Select(SystemDatabase)
-	servers := slices.Collect(castValueOrEmpty[sortedSet](system.Get(PubSubServers).Value).Elements())
-	for server := range slices.Chunk(servers, 2) {
-		all = append(all, castValueOrEmpty[Hash](system.Get(prefix+server[0]).Value))
+	for server := range castValueOrEmpty[sortedSet](system.Get(PubSubServers).Value).scoredMembers() {
+		all = append(all, castValueOrEmpty[Hash](system.Get(prefix+server.name).Value))
 	}
 	return all
 }
 
-func (s subscriberCounts) count(name string) (sum int64) {
+func (s subscriberCounts) count(m Meter, name string) (sum int64, err error) {
 	for _, counts := range s {
+		if err := m.Charge(counts.fields.findCost(name)); err != nil {
+			return 0, err
+		}
 		if count, ok := counts.Get(name); ok {
 			n, _ := ParseInt(count)
 			sum += n
 		}
 	}
-	return sum
+	return sum, nil
 }
 
-// names returns the distinct subscribed channels or patterns, sorted. It charges the transaction for a glob match of
-// each against operand.
-func (s subscriberCounts) names(tx Tx, operand string) ([]string, error) {
-	names := map[string]bool{}
+// countMatching returns the number of subscriptions to patterns that match a channel.
+func (s subscriberCounts) countMatching(m Meter, channel string) (sum int64, err error) {
 	for _, counts := range s {
-		for name := range counts.All() {
-			if err := chargeUntrustedSize(tx, ElementCost+int64(MatchCost(name, operand))); err != nil {
-				return nil, err
+		for pattern, count := range counts.All() {
+			matches, err := MatchChannel(m, pattern, channel)
+			if err := cmp.Or(err, m.Charge(readCost)); err != nil {
+				return 0, err
 			}
-			names[name] = true
+			if matches {
+				n, _ := ParseInt(count)
+				sum += n
+			}
 		}
 	}
-	return slices.Sorted(maps.Keys(names)), nil
+	return sum, nil
+}
+
+// names returns the distinct subscribed channels or patterns, sorted.
+func (s subscriberCounts) names(tx Tx) ([]string, error) {
+	var names []string
+	bytes := 0
+	for _, counts := range s {
+		entries, err := counts.fields.readAll(tx)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			names = append(names, e.name)
+		}
+		bytes += counts.fields.nameBytes
+	}
+	if err := tx.Charge(sortCost(len(names), bytes)); err != nil {
+		return nil, err
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
 }
 
 func publish(tx Tx, args []string) (Reply, error) {
-	channel, patterns := args[0], loadSubscriberCounts(tx, PubSubPatterns)
-	names, err := patterns.names(tx, channel)
+	byPattern, err := loadSubscriberCounts(tx, PubSubPatterns).countMatching(tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
-	receivers := loadSubscriberCounts(tx, PubSubChannels).count(channel)
-	for _, pattern := range names {
-		if MatchChannel(pattern, channel) {
-			receivers += patterns.count(pattern)
-		}
+	byName, err := loadSubscriberCounts(tx, PubSubChannels).count(tx, args[0])
+	if err != nil {
+		return Reply{}, err
 	}
-	tx.Publish(channel, args[1])
-	return Int(receivers), nil
+	tx.Publish(args[0], args[1])
+	return Int(byPattern + byName), nil
 }
 
-// MatchChannel is [Match] for pub/sub, where Redis does not let * match the empty name.
-func MatchChannel(pattern, channel string) bool {
-	return Match(pattern, channel) && (channel != "" || pattern == "")
+// MatchChannel is [MatchMetered] for pub/sub, where Redis does not let * match the empty name.
+func MatchChannel(m Meter, pattern, channel string) (bool, error) {
+	matches, err := MatchMetered(m, pattern, channel)
+	return matches && (channel != "" || pattern == ""), err
 }
 
 func pubsub(tx Tx, args []string) (Reply, error) {
@@ -85,18 +108,50 @@ func pubsub(tx Tx, args []string) (Reply, error) {
 		if len(rest) > 1 {
 			return Reply{}, Error("ERR unknown subcommand or wrong number of arguments for '" + args[0] + "'. Try PUBSUB HELP.")
 		}
-		names, err := loadSubscriberCounts(tx, PubSubChannels).names(tx, strings.Join(rest, ""))
-		names = slices.DeleteFunc(names, func(name string) bool { return len(rest) == 1 && !MatchChannel(rest[0], name) })
-		return arrayOf(names, Bulk), err
+		return pubsubChannels(tx, rest)
 	case "numsub":
-		channels := loadSubscriberCounts(tx, PubSubChannels)
-		return pairsReply(rest, Bulk, func(name string) Reply { return Int(channels.count(name)) }).withKind(KindArray), nil
+		return pubsubNumsub(tx, rest)
 	case "numpat":
-		names, err := loadSubscriberCounts(tx, PubSubPatterns).names(tx, "")
+		names, err := loadSubscriberCounts(tx, PubSubPatterns).names(tx)
 		return Int(len(names)), err
 	default:
 		return Reply{}, unsupportedOptionError(name)
 	}
+}
+
+// pubsubChannels implements "[pattern]".
+func pubsubChannels(tx Tx, args []string) (Reply, error) {
+	names, err := loadSubscriberCounts(tx, PubSubChannels).names(tx)
+	if err != nil || len(args) == 0 {
+		return arrayOf(names, Bulk), err
+	}
+	if err := checkPattern(args[0]); err != nil {
+		return Reply{}, err
+	}
+	matching := names[:0]
+	for _, name := range names {
+		matches, err := MatchChannel(tx, args[0], name)
+		if err != nil {
+			return Reply{}, err
+		}
+		if matches {
+			matching = append(matching, name)
+		}
+	}
+	return arrayOf(matching, Bulk), nil
+}
+
+func pubsubNumsub(tx Tx, channels []string) (Reply, error) {
+	counts := loadSubscriberCounts(tx, PubSubChannels)
+	elems := make([]Reply, 0, 2*len(channels))
+	for _, name := range channels {
+		n, err := counts.count(tx, name)
+		if err != nil {
+			return Reply{}, err
+		}
+		elems = append(elems, Bulk(name), Int(n))
+	}
+	return Array(elems...), nil
 }
 
 // checkPubSubArity returns the errors that Redis reports before it queues the command in a transaction.

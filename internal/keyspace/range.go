@@ -70,6 +70,9 @@ func (by rangeKind) resolveRangeToRanks(tx Tx, args []string) (keyWithValue[sort
 	case byLex:
 		parse = parseLexBound
 	}
+	if err := tx.Charge(by.boundCost(s.value, args[1]) + by.boundCost(s.value, args[2])); err != nil {
+		return s, indexSpan{}, err
+	}
 	lower, lowerErr := parse(args[1], head)
 	upper, upperErr := parse(args[2], tail)
 	if err := cmp.Or(lowerErr, upperErr, typeErr); err != nil {
@@ -84,6 +87,14 @@ func (by rangeKind) resolveRangeToRanks(tx Tx, args []string) (keyWithValue[sort
 	return s, indexSpan{start, max(start, search(upper))}, nil
 }
 
+// boundCost returns the cost of parsing one end of a range and finding its rank.
+func (by rangeKind) boundCost(z sortedSet, bound string) Work {
+	if by == byLex {
+		return 2 * z.rankCost(bound)
+	}
+	return floatCost(bound) + 2*z.rankCost("")
+}
+
 func zcount(by rangeKind, tx Tx, args []string) (Reply, error) {
 	_, ranks, err := by.resolveRangeToRanks(tx, args)
 	return Int(ranks.len()), err
@@ -94,21 +105,18 @@ func zremrange(by rangeKind, tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	removed, err := removeMembersByRank(tx, s, ranks, "zremrange"+string(by))
-	return Int(len(removed)), err
+	return Int(ranks.len()), removeMembersByRank(s, ranks, "zremrange"+string(by))
 }
 
-func removeMembersByRank(tx Tx, s keyWithValue[sortedSet], ranks indexSpan, event string) ([]scoredMember, error) {
-	z := s.value
-	members, err := z.ranks.readSpan(tx, ranks)
-	if len(members) == 0 {
-		return nil, err
+func removeMembersByRank(s keyWithValue[sortedSet], ranks indexSpan, event string) error {
+	if ranks.len() == 0 {
+		return nil
 	}
-	for _, m := range members {
-		z = z.remove(m.name)
+	z, err := s.value.removeSpan(s.tx, ranks)
+	if err == nil {
+		s.storeValue(z, event)
 	}
-	s.storeValue(z, event)
-	return members, nil
+	return err
 }
 
 // rangeQuery holds the options of ZRANGE. Older commands such as ZREVRANGEBYSCORE preset the fields by and from instead
@@ -180,7 +188,7 @@ func (q *rangeQuery) run(tx Tx, args []string) ([]scoredMember, error) {
 	if err != nil {
 		return nil, err
 	}
-	members, err := s.value.ranks.readSpan(tx, q.applyLimit(ranks, s.value.Len()))
+	members, err := s.value.ranks.readSpan(tx, q.applyLimit(ranks, s.value.Len()), memberCost(q.withScores))
 	return reverseIfTail(q.from, members), err
 }
 
@@ -199,12 +207,9 @@ func zrangestore(tx Tx, args []string) (Reply, error) {
 }
 
 func storeSortedSet(tx Tx, key string, members []scoredMember, event string) (Reply, error) {
-	var z sortedSet
-	for _, m := range members {
-		if err := m.chargeAccessCost(tx); err != nil {
-			return Reply{}, err
-		}
-		z = z.put(m)
+	z, err := newSortedSet(tx, members)
+	if err != nil {
+		return Reply{}, err
 	}
 	return storeCollectionAtKey(tx, key, z, event), nil
 }

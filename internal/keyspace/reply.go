@@ -82,7 +82,7 @@ func (r Reply) IsNull() bool { return r.Kind == KindNull || r.Kind == KindNullAr
 
 // Size returns the bytes that r keeps in memory, counting shared strings each time.
 func (r Reply) Size() int {
-	size := ElementCost + len(r.Str)
+	size := ElementBytes + len(r.Str)
 	for _, e := range r.Elems {
 		size += e.Size()
 	}

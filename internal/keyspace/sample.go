@@ -58,7 +58,7 @@ func sampleIndexes(tx Tx, n int, count int64) ([]int, error) {
 		return nil, nil
 	}
 	size := max(-count, min(count, int64(n)))
-	if err := chargeElementCost(tx, size); err != nil {
+	if err := chargeElements(tx, size, mapCost+searchCost(n)+formatCost); err != nil {
 		return nil, err
 	}
 	indexes := make([]int, size)

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"iter"
 	"strconv"
 	"strings"
@@ -51,7 +52,7 @@ func parseScan(scanned Type, cursor uint64, args []string) (scanOptions, error) 
 			return o, ErrSyntax
 		}
 	}
-	return o, nil
+	return o, checkPattern(o.pattern)
 }
 
 // parseTypeFilter maps an unknown name to a Type that no value has. TypeNone would match every key.
@@ -106,15 +107,26 @@ func scanCollection[V scannable](tx Tx, args []string) (Reply, error) {
 func scanPage(tx Tx, c scannable, o scanOptions) (Reply, error) {
 	entries, next := c.All(), uint64(0)
 	if c.Len() > maxSmall || c.Size() > maxSinglePage {
+		if err := tx.Charge(scanPageCost(c.Len())); err != nil {
+			return Reply{}, err
+		}
 		entries, next = c.scanPage(o)
+	}
+	each := visitCost
+	if c.Type() == TypeSortedSet {
+		each += formatCost
 	}
 	var page []Reply
 	for name, value := range entries {
-		if err := chargeUntrustedSize(tx, int64(2*ElementCost+MatchCost(o.pattern, name))); err != nil {
+		matches, err := MatchMetered(tx, o.pattern, name)
+		if err := cmp.Or(err, tx.Charge(each)); err != nil {
 			return Reply{}, err
 		}
-		if !Match(o.pattern, name) {
+		if !matches {
 			continue
+		}
+		if err := chargeElements(tx, 2, readCost); err != nil {
+			return Reply{}, err
 		}
 		page = append(page, Bulk(name))
 		if c.Type() != TypeSet && !o.noValues {
@@ -122,6 +134,14 @@ func scanPage(tx Tx, c scannable, o scanOptions) (Reply, error) {
 		}
 	}
 	return scanReply(next, Array(page...)), nil
+}
+
+// scanPageCost returns the cost of finding a page in a dict of n entries.
+func scanPageCost(n int) Work {
+	if n <= maxSmall {
+		return Work(n)*readCost + sortCost(n, 0)
+	}
+	return 2 * searchCost(n)
 }
 
 // scanPage returns about o.count entries whose hashes are not below the cursor. Entries with equal hashes share a page,

@@ -3,7 +3,6 @@ package keyspace
 import (
 	"iter"
 	"math"
-	"strings"
 )
 
 func setCommands() []Command {
@@ -52,15 +51,45 @@ func (s set) has(member string) bool {
 	return found
 }
 
-func (s set) add(member string) set {
+// addAll takes ownership of the members.
+func (s set) addAll(m Meter, members []string) (set, error) {
+	for ; len(members) > 0 && s.Len() <= maxSmall; members = members[1:] {
+		var err error
+		if s, err = s.addToSmall(m, members[0]); err != nil {
+			return s, err
+		}
+	}
+	extended, err := s.members.putAll(m, newMembers(members), func(struct{}) {})
+	return set{extended}, err
+}
+
+func newMembers(names []string) []dictEntry[struct{}] {
+	entries := make([]dictEntry[struct{}], len(names))
+	for i, name := range names {
+		entries[i].name = name
+	}
+	return entries
+}
+
+func (s set) addToSmall(m Meter, member string) (set, error) {
 	i, found := s.members.find(member)
 	if found {
-		return s
+		return s, m.Charge(s.members.findCost(member))
+	}
+	if err := m.Charge(s.members.putCost(member) + s.members.growthCost() + s.intsetRankCost(member)); err != nil {
+		return s, err
 	}
 	if rank, ok := s.intsetRank(member); ok {
 		i = rank
 	}
-	return set{s.members.insert(i, strings.Clone(member), struct{}{})}
+	return set{s.members.insert(i, member, struct{}{})}, nil
+}
+
+func (s set) intsetRankCost(member string) Work {
+	if _, err := ParseInt(member); err != nil {
+		return 0
+	}
+	return Work(s.Len()) * parseIntCost
 }
 
 // intsetRank returns the index that keeps a small set of ascending integers sorted, like an intset in Redis.
@@ -83,33 +112,21 @@ func (s set) intsetRank(member string) (rank int, ok bool) {
 	return rank, true
 }
 
-func (s set) remove(member string) set {
-	if i, found := s.members.find(member); found {
-		s.members = s.members.remove(i)
-	}
-	return s
+func (s set) removeAll(m Meter, members []string) (set, error) {
+	rest, _, err := s.members.removeAll(m, members)
+	return set{rest}, err
 }
 
+// appendToSet appends members in the given order. Unlike addAll, it does not sort integers.
 func appendToSet(v Value, elements []string) (Value, error) {
-	return castValueOrEmpty[set](v).appendUniqueMembers(elements)
-}
-
-// appendUniqueMembers appends members in the given order. Unlike add, it does not sort integers.
-func (s set) appendUniqueMembers(members []string) (Value, error) {
-	for _, member := range members {
-		i, found := s.members.find(member)
-		if found {
-			return nil, errDuplicate
-		}
-		s.members = s.members.insert(i, strings.Clone(member), struct{}{})
-	}
-	return s, nil
+	members, err := castValueOrEmpty[set](v).members.appendUnique(newMembers(cloneAll(elements)))
+	return set{members}, err
 }
 
 func sadd(s keyWithValue[set], members []string) (Reply, error) {
-	v := s.value
-	for _, member := range members {
-		v = v.add(member)
+	v, err := s.value.addAll(s.tx, cloneAll(members))
+	if err != nil {
+		return Reply{}, err
 	}
 	if v.Len() > s.value.Len() {
 		s.storeValue(v, "sadd")
@@ -118,10 +135,13 @@ func sadd(s keyWithValue[set], members []string) (Reply, error) {
 }
 
 func sismember(s keyWithValue[set], args []string) (Reply, error) {
-	return boolAsIntReply(s.value.has(args[0])), nil
+	return boolAsIntReply(s.value.has(args[0])), s.value.members.chargeFinds(s.tx, args)
 }
 
 func smismember(s keyWithValue[set], members []string) (Reply, error) {
+	if err := s.value.members.chargeFinds(s.tx, members); err != nil {
+		return Reply{}, err
+	}
 	return arrayOf(members, func(member string) Reply { return boolAsIntReply(s.value.has(member)) }), nil
 }
 
@@ -135,12 +155,22 @@ func smove(source keyWithValue[set], args []string) (Reply, error) {
 		return Int(0), nil
 	}
 	target, err := loadKey[set](source.tx, args[0])
-	if found := source.value.has(args[1]); err != nil || !found || source.key == target.key {
+	if err != nil {
+		return Reply{}, err
+	}
+	rest, err := source.value.removeAll(source.tx, args[1:])
+	if found := rest.Len() < source.value.Len(); err != nil || !found || source.key == target.key {
 		return boolAsIntReply(found), err
 	}
-	source.storeValue(source.value.remove(args[1]), "srem")
-	_, err = sadd(target, args[1:])
-	return Int(1), err
+	extended, err := target.value.addAll(source.tx, cloneAll(args[1:]))
+	if err != nil {
+		return Reply{}, err
+	}
+	source.storeValue(rest, "srem")
+	if extended.Len() > target.value.Len() {
+		target.storeValue(extended, "sadd")
+	}
+	return Int(1), nil
 }
 
 func spop(tx Tx, args []string) (Reply, error) {

@@ -64,15 +64,15 @@ func collectionLength[V collection](s keyWithValue[V], _ []string) (Reply, error
 
 type removableCollection[V any] interface {
 	collection
-	remove(name string) V
+	removeAll(m Meter, names []string) (V, error)
 }
 
 // removeMembers implements HDEL, SREM and ZREM.
 func removeMembers[V removableCollection[V]](event string) func(keyWithValue[V], []string) (Reply, error) {
 	return func(s keyWithValue[V], names []string) (Reply, error) {
-		v := s.value
-		for _, name := range names {
-			v = v.remove(name)
+		v, err := s.value.removeAll(s.tx, names)
+		if err != nil {
+			return Reply{}, err
 		}
 		if v.Len() < s.value.Len() {
 			s.storeValue(v, event)

@@ -3,7 +3,6 @@ package keyspace
 import (
 	"cmp"
 	"iter"
-	"math"
 	"slices"
 	"strings"
 )
@@ -42,6 +41,14 @@ func (m scoredMember) compare(other scoredMember) int {
 func (m scoredMember) nameReply() Reply  { return Bulk(m.name) }
 func (m scoredMember) scoreReply() Reply { return doubleReply(m.score) }
 
+// memberCost returns the cost of each member of a membersReply.
+func memberCost(withScores bool) Work {
+	if withScores {
+		return readCost + formatCost
+	}
+	return readCost
+}
+
 func membersReply(members []scoredMember, withScores bool) Reply {
 	if withScores {
 		return pairsReply(members, scoredMember.nameReply, scoredMember.scoreReply)
@@ -78,142 +85,130 @@ func (z sortedSet) rank(m scoredMember) int {
 	return z.ranks.search(func(other scoredMember) bool { return other.compare(m) >= 0 })
 }
 
-// put takes ownership of the name.
-func (z sortedSet) put(m scoredMember) sortedSet {
-	if m.score == 0 {
-		m.score = 0 // turns -0 into 0, as a listpack in Redis does
-	}
-	if i, found := z.scores.find(m.name); found {
-		old := z.scores.entries.at(i)
-		m.name = old.name // both indexes share one string
-		z.scores, z.ranks = z.scores.replace(i, m.score), z.ranks.remove(z.rank(scoredMember{old.name, old.value}))
-	} else {
-		z.scores = z.scores.insert(i, m.name, m.score)
-	}
-	z.ranks = z.ranks.insert(z.rank(m), m)
-	return z
+// rankCost returns the cost of rank.
+func (z sortedSet) rankCost(name string) Work {
+	return searchCost(z.Len()) + log2(z.Len())*(levelCost+compareCost(len(name))) // equal scores make it read the names
 }
 
-func (z sortedSet) remove(name string) sortedSet {
-	if i, found := z.scores.find(name); found {
-		z.ranks = z.ranks.remove(z.rank(scoredMember{name, z.scores.entries.at(i).value}))
-		z.scores = z.scores.remove(i)
+// newScoredMember turns the score -0 into 0, as a listpack in Redis does.
+func newScoredMember(name string, score float64) scoredMember {
+	if score == 0 {
+		return scoredMember{name, 0}
 	}
-	return z
+	return scoredMember{name, score}
+}
+
+func scoreEntries(members []scoredMember) []dictEntry[float64] {
+	entries := make([]dictEntry[float64], len(members))
+	for i, m := range members {
+		entries[i] = dictEntry[float64]{name: m.name, value: m.score}
+	}
+	return entries
+}
+
+func totalNameBytes(members []scoredMember) (bytes int) {
+	for _, m := range members {
+		bytes += len(m.name)
+	}
+	return bytes
+}
+
+// newSortedSet takes ownership of members with distinct names.
+func newSortedSet(m Meter, members []scoredMember) (sortedSet, error) {
+	bytes := totalNameBytes(members)
+	if err := m.Charge(newDictCost(len(members), bytes) + sortCost(len(members), bytes)); err != nil {
+		return sortedSet{}, err
+	}
+	for i, member := range members {
+		members[i] = newScoredMember(member.name, member.score)
+	}
+	slices.SortFunc(members, scoredMember.compare)
+	scores, err := dict[float64]{}.appendUnique(scoreEntries(members))
+	return sortedSet{scores: scores, ranks: newTree(members)}, err
+}
+
+// newDictCost returns the cost of building the dict of n members whose names have the given total length.
+func newDictCost(n, nameBytes int) Work {
+	return Work(n)*insertCost + Work(nameBytes)*nameByteCost + sortCost(n, 0)
+}
+
+// putAll takes ownership of members with distinct names. old lists those that exist, with their current scores.
+func (z sortedSet) putAll(m Meter, members, old []scoredMember) (_ sortedSet, err error) {
+	if z.Len() == 0 {
+		return newSortedSet(m, members)
+	}
+	if z.scores, err = z.scores.putAll(m, scoreEntries(members), func(float64) {}); err != nil {
+		return z, err
+	}
+	if z, err = z.removeRanks(m, old); err != nil {
+		return z, err
+	}
+	if err := z.chargeRankEdits(m, members); err != nil {
+		return z, err
+	}
+	slices.SortFunc(members, scoredMember.compare)
+	edits := make([]edit[scoredMember], len(members))
+	for i, member := range members {
+		rank := z.rank(member)
+		edits[i] = edit[scoredMember]{indexSpan{rank, rank}, members[i : i+1]}
+	}
+	z.ranks = z.ranks.edit(edits...)
+	return z, nil
+}
+
+// chargeRankEdits charges for adding members to z.ranks, or for removing them.
+func (z sortedSet) chargeRankEdits(m Meter, members []scoredMember) error {
+	work := sortCost(len(members), totalNameBytes(members)) + editCost(z.Len(), len(members))
+	for _, member := range members {
+		work += z.rankCost(member.name)
+	}
+	return m.Charge(work)
+}
+
+// removeRanks removes existing members from z.ranks alone.
+func (z sortedSet) removeRanks(m Meter, members []scoredMember) (sortedSet, error) {
+	if len(members) == 0 {
+		return z, nil
+	}
+	if err := z.chargeRankEdits(m, members); err != nil {
+		return z, err
+	}
+	ranks := make([]int, len(members))
+	for i, member := range members {
+		ranks[i] = z.rank(member)
+	}
+	slices.Sort(ranks)
+	z.ranks = z.ranks.removeAll(ranks)
+	return z, nil
+}
+
+func (z sortedSet) removeAll(m Meter, names []string) (sortedSet, error) {
+	scores, removed, err := z.scores.removeAll(m, names)
+	if err != nil {
+		return z, err
+	}
+	members := make([]scoredMember, len(removed))
+	for i, e := range removed {
+		members[i] = scoredMember{e.name, e.value}
+	}
+	z.scores = scores
+	return z.removeRanks(m, members)
 }
 
 func appendToSortedSet(v Value, elements []string) (Value, error) {
-	return castValueOrEmpty[sortedSet](v).appendUniquePairs(elements)
-}
-
-func (z sortedSet) appendUniquePairs(pairs []string) (Value, error) {
-	want := z.Len() + len(pairs)/2
-	for pair := range slices.Chunk(pairs, 2) {
+	members := make([]scoredMember, 0, len(elements)/2)
+	for pair := range slices.Chunk(elements, 2) {
 		score, err := parseFloat(pair[1])
 		if err != nil {
 			return nil, err
 		}
-		z = z.put(scoredMember{strings.Clone(pair[0]), score})
+		members = append(members, newScoredMember(strings.Clone(pair[0]), score))
 	}
-	if z.Len() != want {
+	z, err := castValueOrEmpty[sortedSet](v).putAll(Unmetered{}, members, nil)
+	if err == nil && z.scores.len() != z.Len() {
 		return nil, errDuplicate
 	}
-	return z, nil
-}
-
-type zaddOptions struct {
-	conditionalUpdateFlags
-	ch, incr bool
-}
-
-// parse adds the leading options to o and returns the members that follow them.
-func (o *zaddOptions) parse(args []string) ([]scoredMember, error) {
-	for ; len(args) > 0; args = args[1:] {
-		if option := normalizeKeyword(args[0]); option == "ch" {
-			o.ch = true
-		} else if option == "incr" {
-			o.incr = true
-		} else if !o.parseOption(option) {
-			break
-		}
-	}
-	switch {
-	case len(args) == 0 || len(args)%2 != 0:
-		return nil, ErrSyntax
-	case o.nx && o.xx:
-		return nil, Error("ERR XX and NX options at the same time are not compatible")
-	case o.nx && o.gt, o.nx && o.lt, o.gt && o.lt:
-		return nil, Error("ERR GT, LT, and/or NX options at the same time are not compatible")
-	case o.incr && len(args) > 2:
-		return nil, Error("ERR INCR option supports a single increment-element pair")
-	}
-	members := make([]scoredMember, 0, len(args)/2)
-	for pair := range slices.Chunk(args, 2) {
-		score, err := parseFloat(pair[0])
-		if err != nil {
-			return nil, err
-		}
-		members = append(members, scoredMember{strings.Clone(pair[1]), score})
-	}
-	return members, nil
-}
-
-// allowsScore reports whether ZADD's NX, XX, GT and LT options allow the score next. It allows NaN, so that the caller
-// can report that error.
-func (c conditionalUpdateFlags) allowsScore(current float64, exists bool, next float64) bool {
-	if !exists {
-		return !c.xx
-	}
-	switch {
-	case c.nx, c.gt && next <= current, c.lt && next >= current:
-		return false
-	default:
-		return true
-	}
-}
-
-func zadd(opts zaddOptions, tx Tx, args []string) (Reply, error) {
-	members, err := opts.parse(args[1:])
-	if err != nil {
-		return Reply{}, err
-	}
-	s, err := loadKey[sortedSet](tx, args[0])
-	if err != nil {
-		return Reply{}, err
-	}
-	if opts.incr {
-		return incrementScore(s, members[0], opts.conditionalUpdateFlags)
-	}
-	z, changed := s.value, 0
-	for _, m := range members {
-		if old, found := z.scores.get(m.name); opts.allowsScore(old, found, m.score) && (!found || old != m.score) {
-			z = z.put(m)
-			changed++
-		}
-	}
-	if changed > 0 {
-		s.storeValue(z, "zadd")
-	}
-	if opts.ch {
-		return Int(changed), nil
-	}
-	return Int(z.Len() - s.value.Len()), nil
-}
-
-func incrementScore(s keyWithValue[sortedSet], m scoredMember, c conditionalUpdateFlags) (Reply, error) {
-	old, found := s.value.scores.get(m.name)
-	if found {
-		m.score += old
-	}
-	switch {
-	case !c.allowsScore(old, found, m.score):
-		return Reply{}, nil
-	case math.IsNaN(m.score):
-		return Reply{}, Error("ERR resulting score is not a number (NaN)")
-	case !found || old != m.score:
-		s.storeValue(s.value.put(m), "zincr")
-	}
-	return m.scoreReply(), nil
+	return z, err
 }
 
 func (z sortedSet) scoreOrNull(name string) Reply {
@@ -224,10 +219,13 @@ func (z sortedSet) scoreOrNull(name string) Reply {
 }
 
 func zscore(s keyWithValue[sortedSet], args []string) (Reply, error) {
-	return s.value.scoreOrNull(args[0]), nil
+	return s.value.scoreOrNull(args[0]), s.value.scores.chargeFinds(s.tx, args)
 }
 
 func zmscore(s keyWithValue[sortedSet], args []string) (Reply, error) {
+	if err := cmp.Or(s.value.scores.chargeFinds(s.tx, args), s.tx.Charge(Work(len(args))*formatCost)); err != nil {
+		return Reply{}, err
+	}
 	return arrayOf(args, s.value.scoreOrNull), nil
 }
 
@@ -240,12 +238,15 @@ func zrank(from headOrTail, tx Tx, args []string) (Reply, error) {
 		return Reply{}, ErrSyntax
 	}
 	s, err := loadKey[sortedSet](tx, args[0])
+	err = cmp.Or(err, tx.Charge(s.value.scores.findCost(args[1])+s.value.rankCost(args[1])))
 	score, found := s.value.scores.get(args[1])
 	switch {
-	case !found && withScore:
-		return nullArray(), err
-	case !found:
+	case err != nil:
 		return Reply{}, err
+	case !found && withScore:
+		return nullArray(), nil
+	case !found:
+		return Reply{}, nil
 	}
 	rank := s.value.rank(scoredMember{args[1], score})
 	if from == tail {

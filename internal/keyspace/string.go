@@ -1,6 +1,9 @@
 package keyspace
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // maxStringBytes is the default of proto-max-bulk-len in Redis. The Tx enforces its own, lower limit.
 const maxStringBytes = 512 << 20
@@ -280,7 +283,7 @@ func overwriteStringAt(s keyWithValue[String], data string, offset int64, event 
 		return Reply{}, Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 	}
 	size := max(len(s.value), int(offset)+len(data))
-	if err := s.tx.Charge(size); err != nil {
+	if err := cmp.Or(s.tx.Reserve(size), s.tx.Charge(2*CopyCost(size))); err != nil {
 		return Reply{}, err
 	}
 	buffer := make([]byte, size)

@@ -12,26 +12,32 @@ const (
 	minWidth = 12
 )
 
-// tree is a persistent sequence: a counted B+ tree whose updates copy one path and never write to an existing node.
-// Access by index takes O(log n). The nil tree is empty.
+// tree is a persistent sequence: a counted B+ tree whose updates copy the paths to the changed leaves
+// and never write to an existing node. Access by index takes O(log n). The nil tree is empty.
 //
 // The shape depends on the history of updates and differs between replicas, so no result may depend on it.
 type tree[T any] struct {
 	items    []T        // of a leaf
 	children []*tree[T] // of an inner node
 	count    int        // items in the subtree
+	bytes    int        // the sum of their allocSize if they are strings, so that a list knows its size after a cut
 }
 
 func newNode[T any](items []T, children []*tree[T]) *tree[T] {
 	t := &tree[T]{items: items, children: children, count: len(items)}
+	elements, _ := any(items).([]string)
+	for _, element := range elements {
+		t.bytes += allocSize(element)
+	}
 	for _, child := range children {
 		t.count += child.count
+		t.bytes += child.bytes
 	}
 	return t
 }
 
 // newTree returns a tree of the items.
-func newTree[T any](items []T) *tree[T] { return newNode(slices.Clone(items), nil).normalizeRoot() }
+func newTree[T any](items []T) *tree[T] { return newRoot(appendLeaves(nil, slices.Clone(items))) }
 
 func (t *tree[T]) len() int {
 	if t == nil {
@@ -99,73 +105,40 @@ func (t *tree[T]) walk(skip int, yield func(T) bool) bool {
 	return true
 }
 
-// readSpan returns the items of an index range in a new slice, and counts them against the transaction's work limit.
-func (t *tree[T]) readSpan(tx Tx, s indexSpan) ([]T, error) {
-	if err := chargeElementCost(tx, int64(s.len())); err != nil {
+// readSpan returns the items of an index range in a new slice, and charges each at the given cost.
+func (t *tree[T]) readSpan(tx Tx, s indexSpan, each Work) ([]T, error) {
+	if err := chargeElements(tx, int64(s.len()), each); err != nil {
 		return nil, err
 	}
-	items := make([]T, 0, s.len())
-	for item := range t.allFrom(s.start) {
-		if len(items) == s.len() {
-			break
-		}
-		items = append(items, item)
-	}
-	return items, nil
+	return t.slice(s), nil
 }
 
-func (t *tree[T]) insert(i int, items ...T) *tree[T] {
-	if t == nil {
-		return newTree(items)
+// slice returns the items of an index range in a new slice.
+func (t *tree[T]) slice(s indexSpan) []T { return t.appendSpan(make([]T, 0, s.len()), s) }
+
+// appendSpan appends the items of an index range, which may extend beyond the node.
+func (t *tree[T]) appendSpan(items []T, s indexSpan) []T {
+	start, end := max(s.start, 0), min(s.end, t.len())
+	if start >= end {
+		return items
 	}
-	return t.splice(i, 0, items).normalizeRoot()
-}
-
-func (t *tree[T]) replace(i int, item T) *tree[T] { return t.splice(i, 1, []T{item}).normalizeRoot() }
-
-func (t *tree[T]) remove(i int) *tree[T] { return t.splice(i, 1, nil).normalizeRoot() }
-
-// splice returns the tree with removed (0 or 1) items at index i replaced by items. The returned node may have too many
-// or too few entries; the caller must rebalance it.
-func (t *tree[T]) splice(i, removed int, items []T) *tree[T] {
 	if len(t.children) == 0 {
-		return newNode(slices.Concat(t.items[:i], items, t.items[i+removed:]), nil)
+		return append(items, t.items[start:end]...)
 	}
-	child, offset := t.locateChild(i)
-	before, after := t.children[:child], t.children[child+1:]
-	node := t.children[child].splice(offset, removed, items)
-	switch {
-	case node.fanout() >= minWidth:
-	case len(after) > 0:
-		node, after = node.merge(after[0]), after[1:]
-	default:
-		node, before = before[child-1].merge(node), before[:child-1]
+	for i := 0; end > 0; i++ {
+		child := t.children[i]
+		items = child.appendSpan(items, indexSpan{start, end})
+		start, end = start-child.count, end-child.count
 	}
-	return newNode(nil, slices.Concat(before, node.split(), after))
+	return items
 }
 
-func (t *tree[T]) merge(next *tree[T]) *tree[T] {
-	return newNode(slices.Concat(t.items, next.items), slices.Concat(t.children, next.children))
-}
-
-// split halves a node until no part is too wide.
-func (t *tree[T]) split() []*tree[T] {
-	if t.fanout() <= maxWidth {
-		return []*tree[T]{t}
+// walkLeaves calls visit with the items of each leaf, which it must not modify.
+func (t *tree[T]) walkLeaves(visit func([]T)) {
+	for _, child := range t.children {
+		child.walkLeaves(visit)
 	}
-	i, c := len(t.items)/2, len(t.children)/2
-	left := newNode(slices.Clone(t.items[:i]), slices.Clone(t.children[:c]))
-	right := newNode(slices.Clone(t.items[i:]), slices.Clone(t.children[c:]))
-	return append(left.split(), right.split()...)
-}
-
-// normalizeRoot adds or removes levels until the node is a valid root.
-func (t *tree[T]) normalizeRoot() *tree[T] {
-	for t.fanout() > maxWidth {
-		t = newNode(nil, t.split())
+	if len(t.items) > 0 {
+		visit(t.items)
 	}
-	if len(t.children) == 1 {
-		return t.children[0]
-	}
-	return t
 }

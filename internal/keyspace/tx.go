@@ -24,9 +24,11 @@ type Tx interface {
 	Now() int64
 	// Random returns a number in [0, n), the same on every replica. The command needs the flag [Random].
 	Random(n int) int
-	// Charge accounts for memory that the command is about to allocate or traverse beyond the size of its arguments:
-	// bytes of new strings, and ElementCost for each element. The command returns the error unchanged.
-	Charge(bytes int) error
+	// Meter accounts for the work of the command itself. The Tx charges for arguments, keys, events and replies.
+	Meter
+	// Reserve accounts for memory that the command is about to allocate beyond the size of its arguments: bytes of new
+	// strings, and ElementBytes for each element. The command returns the error unchanged.
+	Reserve(bytes int) error
 
 	// Get returns the content of a key; the zero Entry if the key is missing or has expired.
 	Get(key string) Entry
@@ -55,8 +57,8 @@ type Tx interface {
 	Publish(channel, message string)
 }
 
-// ElementCost is the charge for one element that a command visits or returns: the size of a [Reply], rounded up.
-const ElementCost = 64
+// ElementBytes is the memory of one element that a command collects or returns: the size of a [Reply], rounded up.
+const ElementBytes = 64
 
 // NotifyClass is a class of keyspace notifications: its letter in the Redis setting notify-keyspace-events.
 type NotifyClass byte

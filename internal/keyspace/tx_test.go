@@ -16,18 +16,18 @@ const errBudget keyspace.Error = keyspace.CodeTooLarge + " over budget"
 type mapStore struct {
 	dbs    [keyspace.SystemDatabase + 1]map[string]keyspace.Entry
 	now    int64
-	budget int // for each command
+	budget int // of work and of bytes, for each command
 	random *rand.Rand
 	effects
 }
 
 type effects struct {
-	accessed, events       []string
-	writes, draws, charged int
+	accessed, events                 []string
+	writes, draws, charged, reserved int
 }
 
 func newStore() *mapStore {
-	s := &mapStore{now: 1_700_000_000_123, budget: 8 << 20, random: rand.New(rand.NewPCG(1, 2))}
+	s := &mapStore{now: 1_700_000_000_123, budget: 1 << 30, random: rand.New(rand.NewPCG(1, 2))}
 	for db := range s.dbs {
 		s.dbs[db] = map[string]keyspace.Entry{}
 	}
@@ -74,9 +74,14 @@ func (tx mapTx) Random(n int) int {
 	return tx.random.IntN(n)
 }
 
-func (tx mapTx) Charge(bytes int) error {
-	tx.charged += bytes
-	if tx.charged > tx.budget {
+func (tx mapTx) Reserve(bytes int) error {
+	tx.reserved += bytes
+	return tx.Charge(0)
+}
+
+func (tx mapTx) Charge(work keyspace.Work) error {
+	tx.charged += int(work)
+	if max(tx.charged, tx.reserved) > tx.budget {
 		return errBudget
 	}
 	return nil

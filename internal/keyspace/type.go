@@ -20,21 +20,25 @@ const (
 
 // typeRow declares what code outside a type's own file needs to know about it.
 type typeRow struct {
-	name     string // as TYPE replies
-	class    NotifyClass
-	paired   bool // see Type.Paired
-	blocking bool // see Type.Blocking
+	name      string // as TYPE replies
+	class     NotifyClass
+	paired    bool // see Type.Paired
+	blocking  bool // see Type.Blocking
+	buildCost Work // of each element; see BuildCost
 	// appendElements adds at least one element, or whole pairs, to v, which is nil or has this type.
 	appendElements func(v Value, elements []string) (Value, error)
 }
 
 var typeTable = [...]typeRow{
-	TypeNone:      {name: "none", class: ClassGeneric},
-	TypeString:    {name: "string", class: ClassString, appendElements: appendToString},
-	TypeHash:      {name: "hash", class: ClassHash, paired: true, appendElements: appendToHash},
-	TypeList:      {name: "list", class: ClassList, blocking: true, appendElements: appendToList},
-	TypeSet:       {name: "set", class: ClassSet, appendElements: appendToSet},
-	TypeSortedSet: {name: "zset", class: ClassSortedSet, paired: true, blocking: true, appendElements: appendToSortedSet},
+	TypeNone:   {name: "none", class: ClassGeneric},
+	TypeString: {name: "string", class: ClassString, appendElements: appendToString},
+	TypeHash:   {name: "hash", class: ClassHash, paired: true, buildCost: 400, appendElements: appendToHash},
+	TypeList:   {name: "list", class: ClassList, blocking: true, buildCost: 150, appendElements: appendToList},
+	TypeSet:    {name: "set", class: ClassSet, buildCost: 700, appendElements: appendToSet},
+	TypeSortedSet: {
+		name: "zset", class: ClassSortedSet, paired: true, blocking: true, buildCost: 1000,
+		appendElements: appendToSortedSet,
+	},
 }
 
 func (t Type) row() typeRow {

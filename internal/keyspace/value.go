@@ -49,6 +49,14 @@ func AppendElements(v Value, t Type, elements []string) (Value, error) {
 	return v, nil
 }
 
+// BuildCost returns the cost of [AppendElements] for a new value of n elements, without that of copying them.
+func BuildCost(t Type, n, bytes int) Work {
+	if t == TypeString {
+		return 0
+	}
+	return Work(n)*t.row().buildCost + Work(bytes)*nameByteCost
+}
+
 func appendElements(v Value, t Type, elements []string) (Value, error) {
 	switch {
 	case !t.Valid():
@@ -74,6 +82,15 @@ type String string
 // newString copies s, which may be part of a large buffer that the value must not keep alive.
 func newString(s string) String { return String(strings.Clone(s)) }
 
+// cloneAll copies strings, for the same reason as newString.
+func cloneAll(elements []string) []string {
+	copies := make([]string, len(elements))
+	for i, element := range elements {
+		copies[i] = strings.Clone(element)
+	}
+	return copies
+}
+
 func appendToString(v Value, elements []string) (Value, error) {
 	if v != nil || len(elements) != 1 {
 		return nil, errElementCount
@@ -97,6 +114,7 @@ func (s String) Elements() iter.Seq[string] {
 const (
 	stringOverhead       = 16
 	treeOverhead         = 80
+	listOverhead         = 64
 	listElementOverhead  = 21
 	setMemberOverhead    = 29
 	hashFieldOverhead    = 46

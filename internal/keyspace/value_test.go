@@ -3,6 +3,7 @@ package keyspace_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
 	"slices"
 	"strconv"
@@ -190,6 +191,52 @@ func TestSrandmember_SamplesUniformly(t *testing.T) {
 	for _, n := range counts {
 		if len(counts) != 4*3*2 || n < 850 || n > 1150 {
 			t.Fatalf("want each of 24 permutations about 1000 times, got %v", counts)
+		}
+	}
+}
+
+// The ranges are of all sizes, so that each way to update the scores is taken, and they cut through equal scores.
+func TestSortedSet_RangeRemovalMatchesZrem(t *testing.T) {
+	t.Parallel()
+	const n = 4000
+	s, add := newStore(), []string{"ZADD", "all"}
+	for i := range n {
+		add = append(add, strconv.Itoa(i%400), strconv.Itoa(i))
+	}
+	s.run(add...)
+	for _, ranks := range []string{"5 7", "15 1994", "0 1999", "2000 -1", "1003 1004", "3 3995", "0 3700", "0 -1"} {
+		s.must(t, "COPY all got REPLACE")
+		s.must(t, "COPY all want REPLACE")
+		remove := []string{"ZREM", "want"}
+		for _, member := range s.must(t, "ZRANGE all "+ranks).Elems {
+			remove = append(remove, member.Str)
+		}
+		if got, want := s.must(t, "ZREMRANGEBYRANK got "+ranks).Int, s.run(remove...).Int; got != want {
+			t.Errorf("%s: removed %d members, want %d", ranks, got, want)
+		}
+		sameScores := reflect.DeepEqual(s.must(t, "ZSCAN got 0 COUNT 9999"), s.must(t, "ZSCAN want 0 COUNT 9999"))
+		if !sameScores || !sameValue(s.dbs[0]["got"].Value, s.dbs[0]["want"].Value) {
+			t.Errorf("%s: the sorted sets differ", ranks)
+		}
+	}
+}
+
+// The names repeat within a command, and the collection grows from small to large during one.
+func TestCollections_BulkWritesMatchSingleOnes(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(5, 6))
+	for _, c := range [][2]string{{"HSET k", "HDEL k"}, {"SADD k", "SREM k"}, {"ZADD k GT CH", "ZREM k"}} {
+		bulk, single := newStore(), newStore()
+		for step := range 12 {
+			command, all, want := c[step%3/2], "", int64(0)
+			for range 2 * random.IntN(700) {
+				args := fmt.Sprintf(" %d %d", random.IntN(2000), random.IntN(2000))
+				want += single.must(t, command+args).Int
+				all += args
+			}
+			if got := bulk.must(t, command+all).Int; got != want || !sameValue(bulk.dbs[0]["k"].Value, single.dbs[0]["k"].Value) {
+				t.Fatalf("%s, step %d: got %d, want %d, or the values differ", command, step, got, want)
+			}
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Limits on how many pipelined transactions, and how many bytes, are combined into one log command.
@@ -39,8 +40,8 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction
 	outcomes := c.execRetryingOnProfileChange(ctx, pipeline)
 	results := make([]contract.TransactionResult, len(outcomes))
 	for i, out := range outcomes {
-		if errors.Is(out.Err, fsm.ErrFlushTooLarge) && isFlushDBOrFlushAll(pipeline[i]) {
-			out = c.flushDBInBatches(context.WithoutCancel(ctx), pipeline[i])
+		if errors.Is(out.Err, fsm.ErrFlushTooLarge) || errors.Is(out.Err, fsm.ErrTooMuchWork) {
+			out = c.deleteInBatches(context.WithoutCancel(ctx), pipeline[i], out)
 		}
 		for j := range out.Replies {
 			c.decodeKeyNamesInReply(&out.Replies[j], pipeline[i].Commands[j])
@@ -100,7 +101,7 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction
 			break
 		}
 		batch = append(batch, tx)
-		if e.bytes > maxBatchBytes || isFlushDBOrFlushAll(t) {
+		if e.bytes > maxBatchBytes || isFlushDBOrFlushAll(t) || isLargeDel(t) {
 			break
 		}
 	}
@@ -110,25 +111,23 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction
 // runTransactions executes a non-empty prefix of transactions without scripts: locally as far as they change nothing,
 // then through the log.
 func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.Transaction) []fsm.TxOutcome {
-	outcomes, next := k.runUnconfirmed(batch)
-	if next == stepReturn {
-		return outcomes
-	}
+	outcomes, next, work := k.runUnconfirmed(ctx, batch)
 	if next == stepConfirm {
 		rest := batch[len(outcomes):]
 		nowMS, err := k.awaitLinearizableRead(ctx)
 		if err != nil {
 			return append(outcomes, failedOutcomes(err, len(rest))...)
 		}
-		more, done := k.runLocally(rest, nowMS)
+		var more []fsm.TxOutcome
+		more, next, work = k.runLocally(ctx, rest, nowMS)
 		outcomes = append(outcomes, more...)
-		if done {
-			return outcomes
-		}
+	}
+	if next == stepReturn {
+		return outcomes
 	}
 	for ticket := uint64(0); ; {
 		var more []fsm.TxOutcome
-		more, ticket = k.submitTransactions(ctx, batch[len(outcomes):], ticket)
+		more, ticket = k.submitTransactions(ctx, k.planCommand(batch[len(outcomes):], work), ticket)
 		outcomes = append(outcomes, more...)
 		if ticket == 0 && len(outcomes) > 0 {
 			return outcomes
@@ -136,7 +135,7 @@ func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.T
 	}
 }
 
-// step is what a batch needs after runUnconfirmed.
+// step is what the rest of a batch needs.
 type step int
 
 const (
@@ -146,76 +145,78 @@ const (
 )
 
 // runUnconfirmed runs the leading pure touches that can rest on a recent read, and saves a write the read index. The
-// state may be stale: taking a transaction for a write, or not, costs time only.
-func (k *authenticatedApp) runUnconfirmed(batch []*fsmpb.Transaction) (outcomes []fsm.TxOutcome, next step) {
-	s, work := k.service, 0
+// state may be stale: taking a transaction for a write, or not, costs time only. With stepSubmit, it returns the work
+// of the next transaction.
+func (k *authenticatedApp) runUnconfirmed(
+	ctx context.Context, batch []*fsmpb.Transaction,
+) (outcomes []fsm.TxOutcome, next step, nextWork keyspace.Work) {
+	s := k.service
+	var work keyspace.Work
 	for _, tx := range batch {
-		if !mayWrite(tx) {
-			return outcomes, stepConfirm
+		if !fsm.MayWrite(tx) {
+			return outcomes, stepConfirm, 0
 		}
 		hasOwnWrites := s.log.AppliedIndex() >= s.lastWrite.Load() // before the state is read
-		d := k.dryRun(tx, s.log.NowMS())
+		d := k.dryRun(ctx, tx, s.log.NowMS())
 		switch {
+		case session.CodeOf(d.Err) == session.CodeOverloaded:
+			return append(outcomes, d.Outcome), stepReturn, 0
 		case s.needsReplication(d):
-			return outcomes, stepSubmit
+			return outcomes, stepSubmit, d.Work
 		case !hasOwnWrites || !isPureTouch(tx, d) || !s.recentReads.has(d.Touches[0].Seq, s.core.NowMS()):
-			return outcomes, stepConfirm
+			return outcomes, stepConfirm, 0
 		case !s.queueTouches(d):
-			return outcomes, stepSubmit
+			return outcomes, stepSubmit, d.Work
 		}
 		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
 			break
 		}
 	}
-	return outcomes, stepReturn
+	return outcomes, stepReturn, 0
 }
 
-func mayWrite(tx *fsmpb.Transaction) bool {
-	return slices.ContainsFunc(tx.Operations, func(op *fsmpb.Operation) bool {
-		command := keyspace.Lookup(op.Name)
-		return command == nil || command.Flags&keyspace.Write != 0
-	})
-}
-
-// runLocally runs transactions on a state that was confirmed at nowMS. done is false if it stopped at one that needs
-// the log.
-func (k *authenticatedApp) runLocally(batch []*fsmpb.Transaction, nowMS int64) (outcomes []fsm.TxOutcome, done bool) {
-	s, work := k.service, 0
+// runLocally runs transactions on a state that was confirmed at nowMS. If it stops at one that needs the log, it
+// returns stepSubmit and the work of that one.
+func (k *authenticatedApp) runLocally(
+	ctx context.Context, batch []*fsmpb.Transaction, nowMS int64,
+) (outcomes []fsm.TxOutcome, next step, nextWork keyspace.Work) {
+	s := k.service
+	var work keyspace.Work
 	for _, tx := range batch {
-		d := k.dryRun(tx, nowMS)
+		d := k.dryRun(ctx, tx, nowMS)
 		if s.needsReplication(d) || !s.queueTouches(d) {
-			return outcomes, false
+			return outcomes, stepSubmit, d.Work
 		}
 		s.recentReads.add(d.Loaded, nowMS)
 		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
 			break
 		}
 	}
-	return outcomes, true
+	return outcomes, stepReturn, 0
 }
 
-// submitTransactions sends transactions through the log and returns the outcomes of those that ran. If one conflicts
-// with a concurrent write, the state machine reserves its keys under a ticket. submitTransactions then waits until no
-// earlier reservation blocks that ticket, and returns it for the retry.
+// submitTransactions sends a command through the log and returns the outcomes of the transactions that ran. If one
+// conflicts with a concurrent write, the state machine reserves its keys under a ticket. submitTransactions then waits
+// until no earlier reservation blocks that ticket, and returns it for the retry.
 func (k *authenticatedApp) submitTransactions(
-	ctx context.Context, batch []*fsmpb.Transaction, ticket uint64,
+	ctx context.Context, c plannedCommand, ticket uint64,
 ) (outcomes []fsm.TxOutcome, next uint64) {
-	s := k.service
+	s, batch := k.service, c.transactions
 	if slices.ContainsFunc(batch, repliesWithOnlyCopy) {
 		ctx = batching.WithOutcomeWait(ctx, onlyCopyWait)
 	}
-	result, index, err := s.core.Submit(ctx, k.transactCommand(&fsmpb.Transact{Transactions: batch, Ticket: ticket}))
+	result, index, err := k.submitPlanned(ctx, c, ticket)
 	if len(batch) > 1 && errors.Is(err, contract.ErrNoSpace) { // a deletion must not fail with the writes around it
-		return k.submitTransactions(ctx, batch[:1], ticket)
+		return k.submitTransactions(ctx, plannedCommand{batch[:1], c.work}, ticket)
 	}
 	if err != nil {
 		return failedOutcomes(err, len(batch)), 0
 	}
 	s.noteWrite(index)
-	for _, out := range result.GetTransact().GetOutcomes() {
+	for _, out := range result.GetOutcomes() {
 		outcomes = append(outcomes, fsm.TxOutcomeFromProto(out))
 	}
-	next = result.GetTransact().GetTicket()
+	next = result.GetTicket()
 	for waiting := next != 0; waiting; index++ {
 		if s.log.WaitApplied(ctx, index) != nil {
 			return append(outcomes, failedOutcomes(errTooManyScripts(), 1)...), 0
@@ -258,32 +259,6 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]cont
 		watches[i].Version, watches[i].Existed = uint64(reply.Elems[0].Int), reply.Elems[1].Int != 0
 	}
 	return watches, nil
-}
-
-func isFlushDBOrFlushAll(t contract.Transaction) bool {
-	return len(t.Commands) == 1 && len(t.Watches) == 0 &&
-		(t.Commands[0].Name == "flushdb" || t.Commands[0].Name == "flushall")
-}
-
-// flushDBInBatches runs FLUSHDB or FLUSHALL by deleting sessions in steps, until the rest fits into one transaction.
-// Each step has its own timeout.
-func (k *authenticatedApp) flushDBInBatches(ctx context.Context, t contract.Transaction) (out fsm.TxOutcome) {
-	flush := t.Commands[0]
-	for db, usage := range k.Application().Usage.Databases {
-		// The bound ends the loop if sessions arrive as fast as they are deleted.
-		for steps := usage.Keys / 256; steps > 0 && (db == flush.DB || flush.Name == "flushall"); steps-- {
-			out = k.runOperations(ctx, &fsmpb.Operation{Db: uint32(db), Name: fsm.OpDeleteSessions})
-			if out.Err != nil {
-				return failedOutcomes(contract.ErrOutcomeUnknown(), 1)[0]
-			} else if out.Replies[0].Int == 0 {
-				break
-			}
-		}
-	}
-	if out = k.runOperations(ctx, &fsmpb.Operation{Db: uint32(flush.DB), Name: flush.Name}); out.Err != nil {
-		out.Err = contract.ErrOutcomeUnknown() // some sessions are deleted
-	}
-	return out
 }
 
 // maxRemembered limits how many recently read sessions a connection tracks (connKeyspace.loaded). A web request reads

@@ -96,6 +96,9 @@ func (sc *scenario) step(line string) (result string) {
 		d, _ := time.ParseDuration(arg)
 		synctest.Wait()
 		err = sc.s.Log.Advance(d)
+	case "@stall":
+		d, _ := time.ParseDuration(arg)
+		sc.s.Log.Stall(d)
 	case "@repeat":
 		count, rest, _ := strings.Cut(arg, " ")
 		n, _ := strconv.Atoi(count)
@@ -257,4 +260,26 @@ func splitWords(command string) (words []string) {
 		}
 	}
 	return words
+}
+
+// Session libraries clear their store with KEYS and one DEL, however many keys there are.
+func TestKeyspace_ListsAndDeletesMoreKeysThanFitIntoATransaction(t *testing.T) {
+	t.Parallel()
+	const commands, perCommand = 5, 2000
+	var lines, keys []string
+	for range commands {
+		mset := "mset"
+		for range perCommand {
+			keys = append(keys, fmt.Sprint("k", len(keys)))
+			mset += " " + keys[len(keys)-1] + " 1"
+		}
+		lines = append(lines, mset)
+	}
+	del := "del " + strings.Join(keys, " ")
+	lines = append(lines,
+		"@entries",
+		"exists "+strings.Join(slices.Repeat(keys, 4), " ")+" => 40000", `keys k9999* => ["k9999"]`, "@entries => [0]",
+		"exists "+strings.Join(keys[:5000], " ")+" => 5000", "@entries => [1]", // it is atomic
+		"incr n ; "+del+" => -TOOLARGE *", del+" missing => 10000", "dbsize => 0")
+	synctest.Test(t, func(t *testing.T) { runScenario(t, lines) })
 }

@@ -36,6 +36,7 @@ type Service struct {
 	fsm    *fsm.Machine
 	log    core.Log
 
+	dryRunSlots     *fairqueue.Semaphore
 	classifiers     sync.Map // application name → *classifier
 	applicationKeys appKeyTouchSchedule
 	incidents       unreplicatedIncidentCounts
@@ -52,6 +53,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
+		dryRunSlots: newDryRunSlots(),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -133,9 +134,10 @@ func (s *Service) submitReclassificationBatch(application string, batch []*fsmpb
 	ctx, cancel := s.core.WithTimeout(context.Background())
 	defer cancel()
 	for ticket := uint64(0); len(batch) > 0; {
-		result, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
+		command := &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
 			Caller: &fsmpb.Caller{System: true}, Application: application, Transactions: batch, Ticket: ticket,
-		}}})
+		}}}
+		result, _, err := s.core.Submit(batching.WithWork(ctx, fsm.MaxPipelineWork.Duration()), command)
 		if err != nil {
 			return err
 		}

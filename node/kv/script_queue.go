@@ -182,17 +182,14 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 	if bytes <= 2*maxBatchBytes { // a larger batch holds its slot until committed, to bound memory
 		release()
 	}
-	var outcomes []fsm.TxOutcome
-	if ticket == 0 {
-		var done bool
-		if outcomes, done = k.runLocally(batch, nowMS); done {
-			return outcomes, 0
-		}
-	}
 	// the batch serves several clients, so no single one may cancel it
 	ctx, cancel := k.service.core.WithTimeout(context.WithoutCancel(jobs[0].ctx))
 	defer cancel()
-	more, ticket := k.submitTransactions(ctx, batch[len(outcomes):], ticket)
+	outcomes, next, work := k.prepareScripts(ctx, batch, nowMS, ticket)
+	if next == stepReturn {
+		return outcomes, ticket
+	}
+	more, ticket := k.submitTransactions(ctx, k.planCommand(batch[len(outcomes):], work), ticket)
 	return append(outcomes, more...), ticket
 }
 

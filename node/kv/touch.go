@@ -21,15 +21,11 @@ func touchMode(t fsm.SessionTouch) core.TouchMode {
 	return core.RequiredTouchMode(timers, t.AtMS, false)
 }
 
-// dryRun runs a transaction on this node's state. A save that only advances the profile's timestamps becomes a touch.
-func (k *authenticatedApp) dryRun(tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
-	d := k.service.fsm.DryRun(k.fsmKeyspaceAccess(nowMS), tx)
-	if d.Rewrite == nil {
-		return d
-	}
+// deferRewrite turns a save that only advances the profile's timestamps into a touch.
+func (k *authenticatedApp) deferRewrite(d *fsm.DryRunResult) {
 	e, err := k.newEncoder(nil)
 	if err != nil {
-		return d // the log reports it
+		return // the log reports it
 	}
 	var changes []*fsmpb.TimestampChange
 	for _, c := range e.TimestampChanges(d.Rewrite.Field, d.Rewrite.Old, d.Rewrite.New) {
@@ -38,7 +34,6 @@ func (k *authenticatedApp) dryRun(tx *fsmpb.Transaction, nowMS int64) fsm.DryRun
 	if changes != nil {
 		d.DeferRewrite(changes)
 	}
-	return d
 }
 
 // needsReplication reports whether a transaction changes data or has a synchronous touch.

@@ -39,11 +39,15 @@ func (l *Log) NeedsResults(term uint64, origin string, incarnation uint64) bool 
 	return origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
 }
 
+// replayTimePerCommand converts the work of transactions into commands that count towards the next snapshot. With the
+// default of a million commands, a restart replays about 4 s of such work.
+const replayTimePerCommand = 4 * time.Microsecond
+
 func (f *clusterFSM) deliverResults(e cluster.Entry, applied *fsm.ApplyResult) {
 	if applied.Ignored {
 		return // the entry is stamped with another Raft term; the submitting nodes resend its batches
 	}
-	commands := 0
+	commands := int(applied.Work.Duration() / replayTimePerCommand)
 	defer func() { f.log.cluster.CountCommandsTowardSnapshot(commands) }()
 	self, incarnation := f.log.cluster.NodeID(), f.log.cluster.Incarnation()
 	for _, b := range applied.Batches {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,6 +38,7 @@ type appliedEntry struct {
 	number      uint64
 	id, version string
 	bytes       int64
+	work        keyspace.Work
 }
 
 // removeEntriesUpTo removes and returns the entries up to a number.
@@ -159,13 +161,15 @@ func (l *Log) recordAppliedHead(h *logHead) {
 	if known == nil || known.Snapshot.ID == h.Snapshot.ID {
 		return
 	}
-	var bytes int64
+	var bytes, work int64
 	for _, e := range l.position.entries {
 		if e.number > h.Snapshot.Number {
 			bytes += e.bytes
+			work += int64(e.work)
 		}
 	}
 	l.snapshots.bytes.Store(bytes)
+	l.snapshots.work.Store(work)
 	if !l.snapshots.writing.Load() { // a snapshot in progress needs the entry ids, to delete those entries
 		l.position.removeEntriesUpTo(h.Previous.Number)
 	}
@@ -332,7 +336,8 @@ func (l *Log) applyEntry(id string, e entry) error {
 	l.position.number, l.position.id = applied.Index, id
 	size := int64(len(e.data) + len(e.recent))
 	l.snapshots.bytes.Add(size)
-	l.position.entries = append(l.position.entries, appliedEntry{applied.Index, id, e.version, size})
+	l.snapshots.work.Add(int64(applied.Work))
+	l.position.entries = append(l.position.entries, appliedEntry{applied.Index, id, e.version, size, applied.Work})
 	l.hooks.Applied(applied)
 	l.applied.store(applied.Index)
 	if w, own := l.waiting.Load(id); own {

@@ -15,6 +15,9 @@ const (
 	snapshotClaimTimeout = 10 * time.Minute
 	// backoffFactor is the pause after a compaction that failed or left the store full, as a multiple of its duration.
 	backoffFactor = 4
+	// workPerSnapshotByte converts Config.SnapshotBytes into a threshold for the work of transactions. With the default
+	// of 16 MiB, a restart replays about 4 s of such work.
+	workPerSnapshotByte = 256
 	// partsPerRead is the number of snapshot parts per read request.
 	partsPerRead = 8
 )
@@ -23,6 +26,7 @@ const (
 type localSnapshotState struct {
 	writing atomic.Bool
 	bytes   atomic.Int64 // size of the entries applied since the newest snapshot
+	work    atomic.Int64 // of their transactions, as keyspace.Work
 	// fullRetryAt is the monotonic time before which a full store alone is no reason to compact again.
 	fullRetryAt atomic.Int64
 }
@@ -39,6 +43,8 @@ func (l *Log) needsSnapshot(h *logHead) bool {
 	case h.Gap:
 		return true
 	case entries >= l.config.SnapshotEntries, bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes):
+		return true
+	case l.snapshots.work.Load() >= workPerSnapshotByte*max(l.config.SnapshotBytes, h.Snapshot.Bytes):
 		return true
 	case l.isStoreNearlyFull() && bytes >= reserveBytes(h)-h.Snapshot.Bytes:
 		return true

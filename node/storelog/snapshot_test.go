@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -80,6 +81,23 @@ func TestSnapshot_DueByBytesAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	a.awaitSnapshots(t, 1)
+}
+
+func TestSnapshot_DueByWorkAlone(t *testing.T) {
+	t.Parallel()
+	a := start(t, newMemory(), func(c *configuration) { c.SnapshotBytes = 64 << 10 })
+	system := &fsmpb.Caller{System: true}
+	a.submit(t, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: &fsmpb.PutApplication{
+		Name: "shop", Create: true, Salt: make([]byte, 32), Caller: system,
+		Settings: &fsmpb.ApplicationSettings{Policy: session.DefaultPolicyName},
+	}}})
+	grow := &fsmpb.Operation{Name: "setrange", Args: [][]byte{[]byte("pk"), []byte("1000000"), []byte("x")}}
+	a.submit(t, &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
+		Caller: system, Application: "shop", Transactions: []*fsmpb.Transaction{
+			{Operations: slices.Repeat([]*fsmpb.Operation{grow}, 20), Seed: make([]byte, session.IDBytes)},
+		},
+	}}})
 	a.awaitSnapshots(t, 1)
 }
 

@@ -91,7 +91,7 @@ func (c *conn) deliverMessages(done <-chan struct{}) {
 
 func (c *conn) pushIfSubscribed(m message) {
 	for _, s := range c.subscriptions {
-		if s.isPattern && keyspace.MatchChannel(s.topic, m.channel) {
+		if s.isPattern && keyspace.Match(s.topic, m.channel) {
 			c.push(bulks("pmessage", s.topic, m.channel, m.payload)...)
 		} else if !s.isPattern && s.topic == m.channel {
 			c.push(bulks("message", m.channel, m.payload)...)

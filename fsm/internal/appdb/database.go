@@ -13,7 +13,15 @@ type database struct {
 	db int
 }
 
-func (d database) lookup(key string) *txKey { return d.loadKey(d.app.decodeKey(d.db, key)) }
+func (d database) lookup(key string) *txKey { return d.loadKey(d.decodeKey(key)) }
+
+// decodeKey returns a meaningless key once the transaction has failed.
+func (d database) decodeKey(key string) decodedKey {
+	if d.Charge(lookupCost+keyspace.Work(len(key))*digestByteCost) != nil {
+		return decodedKey{}
+	}
+	return d.app.settings.decodeKey(d.db, key)
+}
 
 // DB implements keyspace.Tx.
 func (d database) DB() int { return d.db }
@@ -33,7 +41,7 @@ func (d database) Get(key string) keyspace.Entry {
 
 // Put implements keyspace.Tx.
 func (d database) Put(key string, e keyspace.Entry) {
-	decoded := d.app.decodeKey(d.db, key)
+	decoded := d.decodeKey(key)
 	k := d.loadKey(decoded)
 	if e.Value == nil {
 		k.clear()
@@ -99,6 +107,7 @@ func (d database) Rename(from, to string) {
 // Notify implements keyspace.Tx.
 func (d database) Notify(class keyspace.NotifyClass, name, key string) {
 	if d.db < keyspace.Databases && d.app.isNotifyEnabled(class) && !d.lookup(key).suppressed {
+		d.charge(eventCost + 4*keyspace.CopyCost(len(key))) // two channels, each built and copied
 		d.events = append(d.events, event{class: class, name: name, db: d.db, key: key})
 	}
 }
@@ -106,10 +115,10 @@ func (d database) Notify(class keyspace.NotifyClass, name, key string) {
 // Len implements keyspace.Tx. As in Redis, it includes expired keys that await removal.
 func (d database) Len() (n int) {
 	d.markScanned()
-	if !d.flushed[d.db] {
+	if d.Charge(groupsCost) == nil && !d.flushed[d.db] {
 		n = d.t.databaseUsage(d.app, d.db).Keys
 	}
-	_ = d.Charge(len(d.keys)) // the error rejects the transaction
+	d.charge(keyspace.Work(len(d.keys)) * stepCost)
 	for _, k := range d.keys {
 		if k.db != d.db {
 			continue
@@ -144,7 +153,7 @@ func (d database) Flush() {
 	if d.deleteSessions() {
 		d.fail(ErrFlushTooLarge)
 	}
-	_ = d.Charge(len(d.keys)) // the error rejects the transaction
+	d.charge(keyspace.Work(len(d.keys)) * stepCost)
 	for _, k := range d.keys {
 		if k.db == d.db {
 			k.clear()
@@ -158,7 +167,9 @@ func (d database) deleteSessions() (more bool) {
 	wasFlushed := d.flushed[d.db]
 	d.flushed[d.db] = true // so that loadKey skips the values
 	seqs := d.sessionSeqsFrom(0, maxFlushedSessions+1, func(string) bool { return true })
-	_ = d.Charge(len(seqs) * keyspace.ElementCost) // the error rejects the transaction
+	if d.Charge(keyspace.Work(len(seqs))*sessionScanCost) != nil {
+		return false
+	}
 	for _, seq := range seqs[:min(len(seqs), maxFlushedSessions)] {
 		k := d.loadKey(d.t.keyOf(d.t.sessions.BySeq(seq)))
 		k.clear()

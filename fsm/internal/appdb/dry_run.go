@@ -1,9 +1,11 @@
 package appdb
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
@@ -16,13 +18,62 @@ type DryRunResult struct {
 	Touches  []Touch
 	// Rewrite is set if the transaction needs the log only for this change. See DeferRewrite.
 	Rewrite *Rewrite
-	Work    int // bytes; see MaxPipelineWork
+	// NeedsClock means that the transaction needs the log only to advance the replicated clock to its time.
+	NeedsClock bool
+	Work       keyspace.Work // that apply would do, including the commit
+	// Unfinished means that DryRun gave up, and all other fields are invalid. Use DryRunUnlocked.
+	Unfinished bool
 }
 
-// DryRun runs a transaction at nowMS, or at the replicated clock if that is later, and discards its writes.
-func (t *Table) DryRun(a *Application, tx *fsmpb.Transaction, nowMS int64, maxValueBytes uint32) (out DryRunResult) {
+// DryRun runs a transaction at nowMS, or at the replicated clock if that is later, and discards its writes. It gives up
+// after a fraction of a millisecond, because the caller holds the state's lock.
+func (t *Table) DryRun(a *Application, tx *fsmpb.Transaction, nowMS int64, maxValueBytes uint32) DryRunResult {
 	o := t.newOverlay(a, max(nowMS, t.env.ClockMS), maxValueBytes)
-	out.Outcome = o.run(tx)
+	o.maxWork = maxQuickWork
+	o.begin(tx)
+	out := o.dryRun()
+	out.Unfinished = errors.Is(out.Err, ErrTooMuchWork)
+	return out
+}
+
+// DryRunUnlocked is DryRun for any transaction. The caller holds lock, which is released while commands compute.
+//
+// A result that does not describe one moment needs the log, and a transaction that needs the log but exceeds MaxWork
+// gets ErrTooMuchWork. A single read is exempt if it scans the database, as KEYS does, or if it exceeds MaxWork.
+func (t *Table) DryRunUnlocked(
+	a *Application, tx *fsmpb.Transaction, nowMS int64, maxValueBytes uint32, lock ReadLock,
+) DryRunResult {
+	o := t.newOverlay(a, nowMS, maxValueBytes)
+	isRead := !MayWrite(tx) && len(tx.Digest) == 0
+	if isRead {
+		o.maxWork = maxReadWork
+	}
+	o.useLock(lock)
+	o.begin(tx)
+	loadedAtOnce := o.preload(tx)
+	out := o.dryRun()
+	isAtomic := loadedAtOnce && !o.scanned && !o.lateLoad
+	isSingleRead := isRead && len(tx.Operations) == 1 && len(tx.Watches) == 0
+	isExempt := isSingleRead && (o.scanned || o.work > MaxWork)
+	if !isAtomic && !isExempt {
+		out.NeedsLog, out.NeedsClock, out.Rewrite = out.Err == nil, false, nil
+	}
+	if out.NeedsLog && !out.NeedsClock && out.Work > MaxWork {
+		return DryRunResult{Outcome: Outcome{TransactionResult: contract.TransactionResult{Err: ErrTooMuchWork}}}
+	}
+	return out
+}
+
+// MayWrite reports whether a transaction has an operation that can change the state.
+func MayWrite(tx *fsmpb.Transaction) bool {
+	return slices.ContainsFunc(tx.Operations, func(op *fsmpb.Operation) bool {
+		command := keyspace.Lookup(op.Name)
+		return command == nil || command.Flags&keyspace.Write != 0
+	})
+}
+
+func (o *overlay) dryRun() (out DryRunResult) {
+	out.Outcome = o.run()
 	out.Work = o.work
 	if out.Err != nil {
 		return out
@@ -33,7 +84,7 @@ func (t *Table) DryRun(a *Application, tx *fsmpb.Transaction, nowMS int64, maxVa
 		case k.concernsTombstone(), k.dirty && !o.writeKeepsOwnerAndTTL(k):
 			out.NeedsLog = true
 		case k.dirty && !k.hasStoredValue():
-			if !out.NeedsLog {
+			if !out.NeedsLog && !o.needsClock {
 				out.Rewrite = o.newRewrite(k)
 			}
 			out.NeedsLog = true
@@ -41,6 +92,8 @@ func (t *Table) DryRun(a *Application, tx *fsmpb.Transaction, nowMS int64, maxVa
 			out.Touches = append(out.Touches, o.newTouch(k))
 		}
 	}
+	out.NeedsClock = o.needsClock && !out.NeedsLog
+	out.NeedsLog = out.NeedsLog || o.needsClock
 	return out
 }
 
@@ -85,7 +138,9 @@ func (k *txKey) renewsSession() bool {
 // larger. Libraries such as Passport save such a value before they delete the key.
 func (t *Table) IsLogout(a *Application, tx *fsmpb.Transaction, maxValueBytes uint32) (logout bool) {
 	o := t.newOverlay(a, t.env.ClockMS, maxValueBytes)
-	if o.run(tx).Err != nil {
+	o.maxWork = MaxPipelineWork // the caller holds the state's lock
+	o.begin(tx)
+	if o.run().Err != nil {
 		return false
 	}
 	for _, k := range o.keys {

@@ -78,7 +78,7 @@ func (o *overlay) protectsKey(id keyID) bool {
 	if o.accessedKey(id) == nil {
 		return false
 	}
-	o.work += keyspace.ElementCost
+	o.evictionWork += sessionScanCost
 	return true
 }
 
@@ -98,9 +98,10 @@ func (o *overlay) evictAnonymousSession() bool {
 			break
 		}
 	}
-	if victim == 0 || o.work > 2*maxWorkBytes {
+	if victim == 0 || o.evictionWork > maxEvictionWork {
 		return false
 	}
+	o.evictionWork += sessionCommitCost
 	o.t.sessions.Remove(victim, EndEvicted)
 	return true
 }
@@ -116,9 +117,10 @@ func (o *overlay) evictVolatileKey() bool {
 			victim, from = it, db
 		}
 	}
-	if victim == nil || o.work > 2*maxWorkBytes {
+	if victim == nil || o.evictionWork > maxEvictionWork {
 		return false
 	}
+	o.evictionWork += plainCommitCost
 	o.t.removePlainKey(o.app, from, victim, keyspace.ClassEvicted)
 	return true
 }

@@ -83,13 +83,13 @@ type decodedKey struct {
 	isSession bool
 }
 
-func (a *Application) decodeKey(db int, key string) decodedKey {
+func (s *Settings) decodeKey(db int, key string) decodedKey {
 	k := decodedKey{keyID: keyID{db: db}, name: key}
 	if k.isSelectable() {
 		k.name, k.hash, k.isSession = ParseKey(key)
 	}
 	if !k.isSession {
-		k.hash = HashKeyName(&a.settings.Salt, k.name)
+		k.hash = HashKeyName(&s.Salt, k.name)
 	} else if len(k.name) > contract.MaxPrefixBytes || !utf8.ValidString(k.name) {
 		k.name = ""
 	}

@@ -81,12 +81,14 @@ func (o *overlay) emitEvents() {
 		o.t.emit(o.app, e)
 	}
 	for _, l := range o.t.listeners[o.app.settings.Name] {
+		wokeAll := false
 		for _, k := range o.keys {
 			switch {
-			case !k.dirty || !k.isSelectable() || k.Value == nil:
+			case wokeAll || !k.dirty || !k.isSelectable() || k.Value == nil:
 			case !k.Value.Type().Blocking():
 			case k.isSession:
 				l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceReady, DB: k.db, AnyKey: true})
+				wokeAll = true
 			default:
 				l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceReady, DB: k.db, Key: k.name})
 			}

@@ -29,36 +29,59 @@ func IsKnownOperation(name string) bool {
 }
 
 // execute runs one operation. The reply is meaningless if o.err is set afterwards.
-func (o *overlay) execute(op *fsmpb.Operation) keyspace.Reply {
-	args := make([]string, len(op.Args))
-	for i, arg := range op.Args {
-		if len(arg) > contract.MaxApplicationValueBytes {
-			o.fail(ErrValueTooLarge(o.maxValueBytes))
-		}
-		args[i] = string(arg)
+func (o *overlay) execute(op *fsmpb.Operation) (reply keyspace.Reply) {
+	if slices.ContainsFunc(op.Args, func(arg []byte) bool { return len(arg) > contract.MaxApplicationValueBytes }) {
+		o.fail(ErrValueTooLarge(o.maxValueBytes))
 	}
 	if op.Db > ScriptDatabase {
 		o.fail(errMalformedOperation + ": db is out of range")
 	}
-	if o.err != nil {
+	if o.Charge(argumentsCost(op)) != nil {
 		return keyspace.Reply{}
 	}
-	o.operationState = operationState{op: op, command: keyspace.Lookup(op.Name), args: args, hints: op.Hints}
-	reply, err := database{o, int(op.Db)}.dispatch(args)
-	if err != nil {
-		reply = keyspace.ErrorReply(err)
+	o.operationState = operationState{op: op, command: keyspace.Lookup(op.Name), hints: op.Hints}
+	d := database{o, int(op.Db)}
+	if o.command == nil {
+		o.args = argumentsOf(op)
+		return o.newReply(d.runInternal(o.args))
 	}
-	_ = o.Charge(reply.Size()) // the error rejects the transaction
+	var tx keyspace.Tx = d
+	if o.lock != nil {
+		tx = unlockedDatabase{d}
+	}
+	o.withoutLock(func() {
+		o.args = argumentsOf(op)
+		reply = o.newReply(runCommand(o.command, tx, o.args))
+	})
 	return reply
 }
 
-func (d database) dispatch(args []string) (keyspace.Reply, error) {
+func argumentsOf(op *fsmpb.Operation) []string {
+	args := make([]string, len(op.Args))
+	for i, arg := range op.Args {
+		args[i] = string(arg)
+	}
+	return args
+}
+
+// newReply turns the results of an operation into its reply, and charges for that.
+func (o *overlay) newReply(reply keyspace.Reply, err error) keyspace.Reply {
+	if err != nil {
+		reply = keyspace.ErrorReply(err)
+	}
+	o.chargeReply(reply)
+	return reply
+}
+
+func runCommand(c *keyspace.Command, tx keyspace.Tx, args []string) (keyspace.Reply, error) {
+	if err := c.CheckArity(args); err != nil {
+		return keyspace.Reply{}, err
+	}
+	return c.Run(tx, args)
+}
+
+func (d database) runInternal(args []string) (keyspace.Reply, error) {
 	switch name := d.op.Name; {
-	case d.command != nil:
-		if err := d.command.CheckArity(args); err != nil {
-			return keyspace.Reply{}, err
-		}
-		return d.command.Run(d, args)
 	case name == OpWatch && len(args) == 1:
 		return d.watch(args[0]), nil
 	case name == opReclassify && len(args) == 2 && len(d.hints) == 1:

@@ -12,15 +12,6 @@ import (
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
-// Bounds of a transaction, which holds the state's lock. They are part of the log format.
-const (
-	maxWorkBytes = 32 << 20 // that it reads, allocates and returns
-	keyCost      = 256      // for each key that it accesses
-)
-
-const errTooMuchWork keyspace.Error = keyspace.CodeTooLarge +
-	" the command or transaction processes more than 32 MiB; split it, or use SCAN"
-
 // ErrValueTooLarge is the reply for a string, element or session of more than maxBytes.
 func ErrValueTooLarge(maxBytes int) keyspace.Error {
 	return keyspace.Error(fmt.Sprintf("%s the value exceeds %d bytes (limits.application_value)",
@@ -34,6 +25,8 @@ type overlay struct {
 	app           *Application
 	now           int64 // Unix milliseconds
 	maxValueBytes int
+	maxWork       keyspace.Work // of each transaction
+	lock          *ReadLock     // nil = the caller holds the lock throughout
 
 	keys    []*txKey         // in the order of their first access
 	index   map[keyID]*txKey // nil while keys is short
@@ -42,6 +35,8 @@ type overlay struct {
 
 	scanned       bool // a command depends on the set of all keys
 	hiddenPattern bool
+	needsClock    bool // a key has expired, but the replicated clock does not show that yet
+	lateLoad      bool // a key was loaded after the first operation began
 	needsLog      bool // must go through the log even if it changed no key and emitted no event
 
 	txState
@@ -49,11 +44,13 @@ type overlay struct {
 
 // txState is the part of an overlay that a Script resets for each transaction.
 type txState struct {
-	tx         *fsmpb.Transaction
-	work       int
-	err        error // rejects the whole transaction
-	entropy    *rand.ChaCha8
-	scriptTime int64 // Unix microseconds that opTime has returned; 0 = it has not run
+	tx           *fsmpb.Transaction
+	work         keyspace.Work
+	evictionWork keyspace.Work
+	memoryBytes  int
+	err          error // rejects the whole transaction
+	entropy      *rand.ChaCha8
+	scriptTime   int64 // Unix microseconds that opTime has returned; 0 = it has not run
 
 	operationState
 }
@@ -113,13 +110,14 @@ func (t *Table) newOverlay(a *Application, nowMS int64, maxValueBytes uint32) *o
 	if maxValueBytes == 0 || maxValueBytes > contract.MaxApplicationValueBytes {
 		maxValueBytes = contract.MaxApplicationValueBytes
 	}
-	return &overlay{t: t, app: a, now: nowMS, maxValueBytes: int(maxValueBytes)}
+	return &overlay{t: t, app: a, now: nowMS, maxValueBytes: int(maxValueBytes), maxWork: MaxWork}
 }
 
 // newView returns an overlay for reading keys outside of a client's transaction.
 func (t *Table) newView(a *Application) *overlay {
 	o := t.newOverlay(a, t.env.ClockMS, 0)
 	o.tx = &fsmpb.Transaction{}
+	o.maxWork = maxReadWork
 	return o
 }
 
@@ -152,9 +150,11 @@ func (o *overlay) loadKey(key decodedKey) *txKey {
 		return k
 	}
 	k := &txKey{decodedKey: key}
-	if o.Charge(keyCost) != nil {
+	const keyBytes = 256 // the size of a txKey
+	if o.Charge(loadCost) != nil || o.Reserve(keyBytes) != nil {
 		return k
 	}
+	o.lateLoad = o.op != nil
 	if it := o.app.databases[k.db].Get(k.hash); it != nil && !o.isExpired(it) {
 		k.item, k.Entry = it, it.Entry
 		k.name, k.isSession = it.Name, false
@@ -188,7 +188,7 @@ func (o *overlay) isExpired(it *kvstore.Item) bool {
 		return true
 	}
 	if it.Expired(o.now) {
-		o.needsLog = true
+		o.needsClock = true
 		return true
 	}
 	return false
@@ -212,19 +212,11 @@ func (o *overlay) random() *rand.ChaCha8 {
 // Random implements keyspace.Tx.
 func (o *overlay) Random(n int) int { return int(o.random().Uint64() % uint64(n)) }
 
-// Charge implements keyspace.Tx.
-func (o *overlay) Charge(bytes int) error {
-	o.work += bytes
-	if o.work > maxWorkBytes {
-		o.fail(errTooMuchWork)
-	}
-	return o.err
-}
-
 // Select implements keyspace.Tx.
 func (o *overlay) Select(db int) keyspace.Tx { return database{o, db} }
 
 // Publish implements keyspace.Tx.
 func (o *overlay) Publish(channel, message string) {
+	o.charge(eventCost + keyspace.CopyCost(len(channel)+len(message)))
 	o.events = append(o.events, event{channel: channel, message: message})
 }

@@ -57,12 +57,13 @@ func (t *Table) databaseChanged(a *Application, db int) {
 
 // internalKey returns a key of a database that clients cannot select, or nil.
 func (a *Application) internalKey(db int, name string) *kvstore.Item {
-	return a.databases[db].Get(a.decodeKey(db, name).hash)
+	return a.databases[db].Get(a.settings.decodeKey(db, name).hash)
 }
 
 // putInternalKey writes a key without a TTL to a database that clients cannot select. A nil value deletes it.
 func (t *Table) putInternalKey(a *Application, db int, name string, value keyspace.Value) {
-	t.putPlainKey(a, db, &kvstore.Item{Hash: a.decodeKey(db, name).hash, Name: name, Entry: keyspace.Entry{Value: value}})
+	hash := a.settings.decodeKey(db, name).hash
+	t.putPlainKey(a, db, &kvstore.Item{Hash: hash, Name: name, Entry: keyspace.Entry{Value: value}})
 }
 
 func (a *Application) metadata(name string) *kvstore.Item {

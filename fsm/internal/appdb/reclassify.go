@@ -44,7 +44,7 @@ type KeyInfo struct {
 	Unreadable bool
 }
 
-// keysPerPage is too few keys to exceed a transaction's work limit.
+// keysPerPage bounds how long ScanKeys holds the state's lock.
 const keysPerPage = 64
 
 // ScanKeys returns a page of a database's encoded keys and the next cursor, like SCAN.
@@ -66,6 +66,10 @@ func (k KeyInfo) ConvertToSessionOperation(sessionKey string, hint *fsmpb.OwnerH
 	return &fsmpb.Operation{Db: uint32(k.DB), Name: opReclassify, Args: args, Hints: []*fsmpb.OwnerHint{hint}}
 }
 
+func digestCost(v keyspace.Value) keyspace.Work {
+	return valueCost(v.Type(), keyspace.ElementCount(v), v.Size()) + keyspace.Work(v.Size())*digestByteCost
+}
+
 func valueDigest(v keyspace.Value) string {
 	sum := sha256.Sum256(encodeValue(v))
 	return string(sum[:])
@@ -73,10 +77,10 @@ func valueDigest(v keyspace.Value) string {
 
 // reclassify implements opReclassify.
 func (d database) reclassify(key, digest string, hint *fsmpb.OwnerHint) keyspace.Reply {
-	decoded := d.app.decodeKey(d.db, key)
+	decoded := d.decodeKey(key)
 	k := d.loadKey(decoded)
 	switch {
-	case k.Value == nil || !decoded.isSession || d.Charge(k.Value.Size()) != nil:
+	case k.Value == nil || !decoded.isSession || d.Charge(digestCost(k.Value)) != nil:
 	case valueDigest(k.Value) != digest:
 		return keyspace.Int(0)
 	case d.checkOwner(k, hint.Owner) != nil:

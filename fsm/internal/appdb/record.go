@@ -54,7 +54,7 @@ func (d frozenDatabase) yieldRecords(it *kvstore.Item, yield func(block.Record) 
 		}
 		r.Elements = append(r.Elements, []byte(element))
 		offset++
-		bytes += len(element) + keyspace.ElementCost
+		bytes += len(element) + keyspace.ElementBytes
 		if bytes >= block.KeyRecordBytes && offset%2 == 0 {
 			if !yield(r) {
 				return false

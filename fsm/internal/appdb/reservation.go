@@ -77,7 +77,13 @@ func reservationKey(ticket uint64) (hash session.KeyHash) {
 // mustYield reports whether the transaction writes while an earlier ticket has reserved one of its keys.
 func (o *overlay) mustYield(ticket uint64) bool {
 	hasReservations := o.app.databases[reservationDatabase].Len > 0
-	return hasReservations && o.writesData() && o.t.hasEarlierReservation(o.app, o.accessedKeys(), ticket)
+	if !hasReservations || !o.writesData() {
+		return false
+	}
+	keys, reservations := o.accessedKeys(), &o.app.databases[reservationDatabase]
+	// It is too late to reject the transaction, and the bounds of reservations limit this work.
+	o.work += keyspace.Work(reservations.Bytes) * keyspace.Work(1+len(keys)/keySetMemberBytes)
+	return o.t.hasEarlierReservation(o.app, keys, ticket)
 }
 
 // hasEarlierReservation reports whether keys conflict with a reservation that is ahead of ticket in the queue. Ticket 0

@@ -12,31 +12,53 @@ import (
 // plus the sequence number of a session.
 const firstSessionCursor = 1 << 32
 
+// keysPerHold is how many keys a scan examines before it matches their names, for which it needs no lock.
+const keysPerHold = 256
+
 // keyScan collects one page.
 type keyScan struct {
 	database
 	pattern string
 	only    keyspace.Type // TypeNone = all types
-	left    int           // keys to examine
-	page    []string
+
+	left       int          // keys to examine during this hold of the lock
+	candidates []decodedKey // examined keys that exist and have the type
+	page       []string
 }
 
 // Scan implements keyspace.Tx.
 func (d database) Scan(cursor uint64, count int, pattern string, t keyspace.Type) ([]string, uint64, error) {
 	d.markScanned()
-	sc := keyScan{database: d, pattern: pattern, only: t, left: min(count, maxWorkBytes/keyspace.ElementCost)}
+	sc := keyScan{database: d, pattern: pattern, only: t}
+	for d.Charge(loadCost) == nil {
+		cursor = sc.examine(cursor, min(count, keysPerHold))
+		d.withoutLock(sc.matchCandidates)
+		count -= keysPerHold
+		if cursor == 0 || count <= 0 {
+			break
+		}
+	}
+	return sc.page, cursor, d.err
+}
+
+// examine adds to the candidates, and returns the next cursor.
+func (sc *keyScan) examine(cursor uint64, count int) uint64 {
+	sc.left = count
 	if cursor < firstSessionCursor {
 		cursor = sc.scanPlainKeys(cursor)
 	}
 	if cursor >= firstSessionCursor {
 		cursor = sc.scanSessions(cursor - firstSessionCursor)
 	}
-	for _, k := range d.keys {
-		if cursor == 0 && k.db == d.db && !k.isStored() {
+	if cursor != 0 || sc.Charge(keyspace.Work(len(sc.keys))*stepCost) != nil {
+		return cursor
+	}
+	for _, k := range sc.keys {
+		if k.db == sc.db && !k.isStored() && sc.Charge(scanCost) == nil {
 			sc.visit(k.decodedKey, keyspace.TypeNone)
 		}
 	}
-	return sc.page, cursor, d.Charge(len(d.keys))
+	return 0
 }
 
 func (sc *keyScan) scanPlainKeys(cursor uint64) (next uint64) {
@@ -49,6 +71,7 @@ func (sc *keyScan) scanPlainKeys(cursor uint64) (next uint64) {
 		}
 		cursor = position
 		sc.left--
+		sc.charge(scanCost)
 		if !sc.isExpired(it) {
 			sc.visit(decodedKey{keyID: keyID{sc.db, it.Hash}, name: it.Name}, it.Value.Type())
 		}
@@ -62,6 +85,7 @@ func (sc *keyScan) scanSessions(fromSeq uint64) (next uint64) {
 		if i == count {
 			return firstSessionCursor + seq
 		}
+		sc.charge(sessionScanCost)
 		if s := sc.t.sessions.BySeq(seq); sc.t.sessions.IsActive(s.Ref) {
 			sc.visit(sc.t.keyOf(s), blobValueType(s.Value.FirstByte()))
 		}
@@ -71,10 +95,16 @@ func (sc *keyScan) scanSessions(fromSeq uint64) (next uint64) {
 
 // sessionSeqsFrom returns the n lowest sequence numbers, from a given one on, of sessions whose prefix is accepted.
 func (d database) sessionSeqsFrom(from uint64, n int, accept func(prefix string) bool) (seqs []uint64) {
+	if d.Charge(groupsCost) != nil {
+		return nil
+	}
 	for _, id := range d.app.groups {
 		g := d.t.groups[id]
 		if g.DB != d.db || g.sessions.Len() == 0 || !accept(g.Prefix) {
 			continue
+		}
+		if d.Charge(keyspace.Work(min(n, d.app.sessions))*mergeCost) != nil {
+			return nil
 		}
 		end := len(seqs) + n
 		g.sessions.AscendGreaterOrEqual(from, func(seq uint64) bool {
@@ -87,39 +117,48 @@ func (d database) sessionSeqsFrom(from uint64, n int, accept func(prefix string)
 	return seqs
 }
 
-// visit adds a key to the page if it matches. t is its type in the state.
+// visit adds a key to the candidates if it qualifies. t is its type in the state.
 func (sc *keyScan) visit(key decodedKey, t keyspace.Type) {
 	if k := sc.accessedKey(key.keyID); k != nil && k.Value != nil {
 		key, t = k.decodedKey, k.Value.Type()
 	} else if k != nil || sc.flushed[sc.db] {
 		t = keyspace.TypeNone
 	}
-	if sc.Charge(keyspace.ElementCost+keyspace.MatchCost(sc.pattern, key.name)) != nil {
-		return
+	if t != keyspace.TypeNone && (sc.only == keyspace.TypeNone || sc.only == t) {
+		sc.candidates = append(sc.candidates, key)
 	}
-	isOtherType := sc.only != keyspace.TypeNone && sc.only != t
-	if t == keyspace.TypeNone || isOtherType || !sc.matches(key) {
-		return
+}
+
+// matchCandidates moves the matching candidates to the page, and drops the others.
+func (sc *keyScan) matchCandidates() {
+	for _, key := range sc.candidates {
+		if sc.err == nil && sc.matches(key) && sc.Reserve(keyspace.ElementBytes+len(key.name)) == nil {
+			sc.charge(keyspace.CopyCost(len(key.name)))
+			sc.page = append(sc.page, key.encode())
+		}
 	}
-	if sc.Charge(len(key.name)) == nil {
-		sc.page = append(sc.page, key.encode())
-	}
+	sc.candidates = sc.candidates[:0]
 }
 
 func (sc *keyScan) matches(key decodedKey) bool {
 	if key.isSession {
 		return sc.matchesSessions(key.name)
 	}
-	return keyspace.Match(sc.pattern, key.name)
+	return sc.matchesName(key.name)
+}
+
+func (sc *keyScan) matchesName(name string) bool {
+	matches, err := keyspace.MatchMetered(sc.overlay, sc.pattern, name)
+	return matches && err == nil
 }
 
 // matchesSessions reports whether the SCAN pattern matches every key name that starts with prefix. Only the prefix of a
 // session's key is stored in clear, so it sets hiddenPattern if the result would depend on the rest of the name.
 func (sc *keyScan) matchesSessions(prefix string) bool {
-	if sc.Charge(keyspace.MatchCost(sc.pattern, prefix)) != nil {
+	if sc.Charge(lookupCost) != nil {
 		return false
 	}
-	if strings.HasSuffix(sc.pattern, "*") && keyspace.Match(sc.pattern, prefix) {
+	if strings.HasSuffix(sc.pattern, "*") && sc.matchesName(prefix) {
 		return true
 	}
 	// Session ids contain no colon, which most patterns for other keys do.

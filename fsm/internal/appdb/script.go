@@ -11,7 +11,8 @@ import (
 
 // Script records the Redis commands of scripts that run outside the state machine. The state may change between two
 // commands, so the replies are tentative until DryRun or Transact has reproduced them. Each transaction sees the writes
-// of the earlier ones. Run and EarliestTime need the state's read lock. A Script is not safe for concurrent use.
+// of the earlier ones. Run and EarliestTime need the state's read lock, which Run releases while the command computes.
+// A Script is not safe for concurrent use.
 type Script struct {
 	o       *overlay
 	replies hash.Hash
@@ -34,7 +35,8 @@ func (s *Script) Begin(tx *fsmpb.Transaction) {
 }
 
 // Run executes an operation without recording it. After an error the Script must be discarded.
-func (s *Script) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
+func (s *Script) Run(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error) {
+	s.o.useLock(lock)
 	reply := s.o.execute(op)
 	return reply, s.o.err
 }
@@ -46,9 +48,9 @@ func (s *Script) Record(op *fsmpb.Operation, reply keyspace.Reply) {
 }
 
 // End finishes the transaction and stores the digest of its replies in it. It returns the bytes that it has processed.
-func (s *Script) End() (work int) {
+func (s *Script) End() (bytes int) {
 	s.o.tx.Digest = s.replies.Sum(nil)
-	return s.o.work
+	return s.o.memoryBytes
 }
 
 func digestReplies(replies []keyspace.Reply) []byte {

@@ -60,6 +60,7 @@ func (o *overlay) time(arg string) (keyspace.Reply, error) {
 	if err != nil || micros <= 0 || micros/1000 > check.MaxClockMS {
 		return keyspace.Reply{}, errMalformedOperation + ": the time is out of range"
 	}
+	o.charge(plainCommitCost) // see commitScriptTime
 	o.scriptTime = micros
 	return keyspace.TimeReply(micros), nil
 }

@@ -14,13 +14,14 @@ import (
 
 // loadedSession is a session as a transaction found it.
 type loadedSession struct {
-	ref   SessionRef
-	seq   uint64
-	owner string // "" = anonymous
-	value keyspace.Value
-	size  int64
-	timer Timer
-	kept  bool // set by commit
+	ref    SessionRef
+	seq    uint64
+	owner  string // "" = anonymous
+	value  keyspace.Value
+	size   int64
+	timer  Timer
+	timers Timers
+	kept   bool // set by commit
 }
 
 const errForeignKey = errMalformedOperation + ": the key's hash belongs to a session of another application or database"
@@ -44,10 +45,10 @@ func (o *overlay) loadSession(k *txKey) {
 		o.loadEndedSession(k, s)
 		return
 	}
+	o.charge(sessionLoadCost)
 	k.Value = keyspace.String("")
 	if !o.flushed[k.db] && !o.onlyDeletes() {
-		k.Value = decodeValue(s.Value.Decode())
-		_ = o.Charge(k.Value.Size()) // the error rejects the transaction
+		k.Value = o.decodeSession(s)
 	}
 	if s.Timer.TTLMS != 0 {
 		k.ExpireAt = max(s.Timer.UsedMS+s.Timer.TTLMS, o.now)
@@ -59,8 +60,24 @@ func (o *overlay) loadSession(k *txKey) {
 	k.unreadable = s.isUnreadable()
 	k.session = &loadedSession{
 		ref: s.Ref, seq: s.Seq, owner: k.owner, value: k.Value, size: sessionSize(s.Value.OriginalLen()), timer: s.Timer,
+		timers: t.sessions.Timers(s.Ref),
 	}
 	k.continues = k.session
+}
+
+// decodeSession returns the value of a session, or an empty string if the transaction has failed.
+func (o *overlay) decodeSession(s Session) keyspace.Value {
+	t, bytes := blobValueType(s.Value.FirstByte()), s.Value.OriginalLen()
+	if o.Charge(valueCost(t, 0, bytes)) != nil {
+		return keyspace.String("")
+	}
+	blob := s.Value.Decode()
+	if o.Charge(keyspace.BuildCost(t, countElements(blob), 0)) != nil {
+		return keyspace.String("")
+	}
+	v := decodeValue(blob)
+	_ = o.Reserve(v.Size()) // the error rejects the transaction
+	return v
 }
 
 // loadEndedSession gives a key the tombstone and the ban that the removal of its session will leave.
@@ -107,11 +124,14 @@ func (k *txKey) setOwner(key decodedKey, hint *fsmpb.OwnerHint) {
 // nextOwnerHint returns the current operation's next unused OwnerHint for key, or nil. A hint names the user that the
 // node parsed from the written value. A key can have several, because MSET can repeat it.
 func (o *overlay) nextOwnerHint(key string) *fsmpb.OwnerHint {
+	if o.err != nil {
+		return nil
+	}
 	i := slices.IndexFunc(o.hints, func(h *fsmpb.OwnerHint) bool {
 		return int(h.Arg) < len(o.args) && o.args[h.Arg] == key
 	})
 	if i < 0 {
-		_ = o.Charge(len(o.hints)) // the error rejects the transaction
+		o.charge(keyspace.Work(len(o.hints)) * stepCost)
 		return nil
 	}
 	hint := o.hints[i]
@@ -121,7 +141,7 @@ func (o *overlay) nextOwnerHint(key string) *fsmpb.OwnerHint {
 
 // validateSession encodes the value of a session key, and checks that it may be stored.
 func (o *overlay) validateSession(k *txKey) error {
-	if err := o.Charge(k.Value.Size()); err != nil {
+	if err := o.Reserve(k.Value.Size()); err != nil {
 		return err
 	}
 	k.blob = encodeValue(k.Value)

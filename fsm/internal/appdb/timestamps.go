@@ -18,8 +18,12 @@ const (
 	maxTimestampFieldBytes = 64
 )
 
-// maxRewriteBytes bounds the value of a Rewrite, so that a TouchBatch processes no more than a transaction.
-const maxRewriteBytes = maxWorkBytes / MaxBatchTouches
+// maxRewriteWork bounds the conversion of a Rewrite's value, so that a TouchBatch costs about as much as a transaction.
+const maxRewriteWork = MaxWork / MaxBatchTouches
+
+func isCheapToRewrite(v keyspace.Value) bool {
+	return valueCost(v.Type(), keyspace.ElementCount(v), v.Size()) <= maxRewriteWork
+}
 
 // Rewrite is an unconditional command that replaces the string of a session key, or one field of its hash, by text of
 // the same length. The session keeps its owner and TTL.
@@ -34,7 +38,7 @@ func (o *overlay) newRewrite(k *txKey) *Rewrite {
 	if len(o.tx.Operations) != 1 || len(o.keys) != 1 || !o.isUnconditional() {
 		return nil
 	}
-	if k.Value.Type() != k.session.value.Type() || k.Value.Size() > maxRewriteBytes {
+	if k.Value.Type() != k.session.value.Type() || !isCheapToRewrite(k.Value) {
 		return nil
 	}
 	var field string
@@ -87,11 +91,12 @@ func CheckTimestampUpdate(u *fsmpb.TimestampUpdate) *session.Error {
 // UpdateTimestamps applies a valid update to an active session. It emits no notification and aborts no watching
 // transaction, because the save was acknowledged before any WATCH that is in effect.
 func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) {
-	if s.Value.OriginalLen() > maxRewriteBytes { // it has grown since the save
+	o := t.newView(t.ApplicationOf(s.Group))
+	o.maxWork = loadCost + sessionLoadCost + maxRewriteWork
+	k := o.loadKey(t.keyOf(s))
+	if o.err != nil { // the value has grown since the save
 		return
 	}
-	o := t.newView(t.ApplicationOf(s.Group))
-	k := o.loadKey(t.keyOf(s))
 	text, ok := advanceTimestamps(stringOrField(k.Value, string(u.Field)), u)
 	if !ok {
 		return

@@ -31,7 +31,7 @@ func (t Touch) Proto() *fsmpb.Touch {
 func (o *overlay) newTouch(k *txKey) Touch {
 	s := k.session
 	t := Touch{
-		Timers: o.t.sessions.Timers(s.ref), Seq: s.seq, LastUseMS: s.timer.UsedMS,
+		Timers: s.timers, Seq: s.seq, LastUseMS: s.timer.UsedMS,
 		AtMS: o.now, usedMS: o.now, key: k.hash, ttlMS: s.timer.TTLMS,
 	}
 	switch {

@@ -2,6 +2,8 @@ package appdb
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -11,12 +13,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// MaxPipelineWork is the work in bytes after which the rest of a pipeline is left for another call.
-const MaxPipelineWork = 1 << 20
-
-// Transact applies the transactions of a command in order, until one conflicts or MaxPipelineWork is exceeded. The
-// result has their outcomes only if awaited is set.
-func (t *Table) Transact(a *Application, c *fsmpb.Transact, awaited bool) *fsmpb.TransactResult {
+// Transact applies the transactions of a command in order, until one conflicts, one does not fit into the command's
+// MaxWork, or MaxPipelineWork is exceeded. The result has their outcomes only if awaited is set.
+func (t *Table) Transact(a *Application, c *fsmpb.Transact, awaited bool) (_ *fsmpb.TransactResult, work keyspace.Work) {
 	for _, i := range c.Incidents {
 		t.countIncident(a, session.IncidentKind(i.Kind), i.Detail, i.Count)
 	}
@@ -24,54 +23,80 @@ func (t *Table) Transact(a *Application, c *fsmpb.Transact, awaited bool) *fsmpb
 		t.deletePlainKey(a, reservationDatabase, reservationKey(c.Ticket))
 	}
 	result := &fsmpb.TransactResult{}
-	work := 0
+	budget := keyspace.Work(min(cmp.Or(c.MaxWork, uint64(MaxWork)), uint64(MaxWork)))
 	for _, tx := range c.Transactions {
 		o := t.newOverlay(a, t.env.ClockMS, c.MaxValueBytes)
-		out := o.run(tx)
-		mayCommit := out.Err == nil && !out.Aborted
-		if out.Conflict || (mayCommit && o.mustYield(c.Ticket)) {
+		o.maxWork = max(budget-work, 0)
+		out := o.runAndCommit(tx, c.Ticket)
+		work += o.work + o.evictionWork
+		if out.Conflict {
 			result.Ticket = t.reserve(a, o.accessedKeys(), c.Ticket)
 			break
 		}
-		if mayCommit {
-			if err := o.commit(); err != nil {
-				out.TransactionResult = contract.TransactionResult{Err: err}
-			}
+		if errors.Is(out.Err, ErrTooMuchWork) && o.maxWork < MaxWork {
+			result.NeedsMoreWork = true
+			break
 		}
 		if awaited {
 			result.Outcomes = append(result.Outcomes, out.toProto())
 		}
-		work += o.work
 		if work > MaxPipelineWork {
 			break
 		}
 	}
-	return result
+	return result, work
 }
 
-// run executes a transaction on the overlay.
-func (o *overlay) run(tx *fsmpb.Transaction) (out Outcome) {
+func (o *overlay) runAndCommit(tx *fsmpb.Transaction, ticket uint64) Outcome {
+	o.begin(tx)
+	out := o.run()
+	if out.Err != nil || out.Aborted || out.Conflict {
+		return out
+	}
+	if o.mustYield(ticket) {
+		return Outcome{Conflict: true}
+	}
+	if err := o.commit(); err != nil {
+		out.TransactionResult = contract.TransactionResult{Err: err}
+	}
+	return out
+}
+
+// begin starts a transaction.
+func (o *overlay) begin(tx *fsmpb.Transaction) {
 	o.txState = txState{tx: tx}
 	if tx.Generation != 0 && tx.Generation != o.app.settings.Generation {
 		o.fail(ErrOldGeneration)
 	}
-	if tx.NowMs > 0 {
-		o.now = min(tx.NowMs, check.MaxClockMS)
+	o.adoptScriptClock()
+	o.charge(transactionCost)
+}
+
+// adoptScriptClock sets the time to the one that the transaction's scripts saw, if it has any.
+func (o *overlay) adoptScriptClock() {
+	if o.tx.NowMs > 0 {
+		o.now = min(o.tx.NowMs, check.MaxClockMS)
 	}
+}
+
+// run executes the transaction that has begun.
+func (o *overlay) run() (out Outcome) {
+	tx := o.tx
 	out.Aborted = slices.ContainsFunc(tx.Watches, o.isWatchInvalidated)
 	if out.Aborted && o.err == nil {
 		return out
 	}
 	out.Replies = make([]keyspace.Reply, len(tx.Operations))
-	for i, op := range tx.Operations {
-		out.Replies[i] = o.execute(op)
+	for i := 0; i < len(tx.Operations) && o.err == nil; i++ {
+		out.Replies[i] = o.execute(tx.Operations[i])
 	}
+	if len(tx.Digest) > 0 && o.err == nil {
+		o.withoutLock(func() { out.Conflict = !bytes.Equal(digestReplies(out.Replies), tx.Digest) })
+		out.Replies = nil
+	}
+	o.chargeCommit()
 	if o.err != nil {
 		return Outcome{TransactionResult: contract.TransactionResult{Err: o.err}}
-	}
-	if len(tx.Digest) > 0 {
-		out.Conflict = !bytes.Equal(digestReplies(out.Replies), tx.Digest)
-		out.Replies = nil
 	}
 	if o.isScriptTimeStale() {
 		out.Conflict = true

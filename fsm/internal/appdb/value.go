@@ -53,6 +53,18 @@ func decodeValue(blob []byte) keyspace.Value {
 	return v
 }
 
+// countElements returns the number of elements of a valid blob.
+func countElements(blob []byte) (count int) {
+	if blobValueType(blob[0]) == keyspace.TypeString {
+		return 1
+	}
+	for data := blob[1:]; len(data) > 0; count++ {
+		length, n := binary.Uvarint(data)
+		data = data[n+int(length):]
+	}
+	return count
+}
+
 // isValidValue reports whether decodeValue accepts a blob.
 func isValidValue(blob []byte) bool {
 	if len(blob) == 0 || len(blob) > maxValueBlob {

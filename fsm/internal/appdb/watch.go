@@ -28,7 +28,7 @@ func (o *overlay) isWatched(k *txKey) bool {
 }
 
 func (o *overlay) isWatchInvalidated(w *fsmpb.Watch) bool {
-	if w.Db >= keyspace.Databases {
+	if w.Db >= keyspace.Databases || o.Charge(loadCost) != nil {
 		return true
 	}
 	k := database{o, int(w.Db)}.lookup(string(w.Key))

@@ -15,7 +15,7 @@ const KeyRecordBytes = 64 << 10
 
 // MaxRecordFields is the field limit of all records but the header: four times the elements of a record of a plain key,
 // which is the largest of them.
-const MaxRecordFields = 4 * KeyRecordBytes / keyspace.ElementCost
+const MaxRecordFields = 4 * KeyRecordBytes / keyspace.ElementBytes
 
 // Unmarshal decodes a record of at most maxFields fields into the empty message m. It rejects invalid UTF-8.
 func Unmarshal(record []byte, m proto.Message, maxFields int) error {

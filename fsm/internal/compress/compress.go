@@ -30,9 +30,9 @@ const (
 const MaxGrowth = 1
 
 const (
-	// maxBytes is the size of the largest value that is compressed. It bounds how much the content of a value can affect
+	// MaxBytes is the size of the largest value that is compressed. It bounds how much the content of a value can affect
 	// the duration of a request.
-	maxBytes = 16 << 10
+	MaxBytes = 16 << 10
 	// A stage is used only if it saves this many bytes, because every read must reverse it.
 	minS2Saving      = 32
 	minHuffmanSaving = 64
@@ -42,7 +42,7 @@ var s2Dictionary = s2.MakeDict([]byte(dictionary), nil)
 
 // Encode encodes a value that is not empty.
 func Encode(original []byte) Value {
-	if len(original) > minS2Saving && len(original) <= maxBytes {
+	if len(original) > minS2Saving && len(original) <= MaxBytes {
 		block := s2Dictionary.Encode(nil, original)
 		header := binary.LittleEndian.AppendUint16([]byte{formatS2, original[0]}, uint16(len(original)))
 		coder := huffmanEncoders.Get().(*huff0.Scratch)

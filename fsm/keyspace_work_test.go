@@ -1,0 +1,109 @@
+package fsm_test
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// slowScan stores a set and returns a read of it that exceeds fsm.MaxWork.
+func (a *shop) slowScan() *fsmpb.Operation {
+	a.done(operation("sadd", fsm.EncodePlainKey("text"), strings.Repeat("a", 1<<16)))
+	return operation("sscan", fsm.EncodePlainKey("text"), "0", "match", "*"+strings.Repeat("a", 100)+"b")
+}
+
+// hookedContext calls a function when a run first checks its deadline.
+type hookedContext struct {
+	context.Context
+	hook func()
+}
+
+func (c hookedContext) Err() error {
+	c.hook()
+	return c.Context.Err()
+}
+
+// Apply would deadlock if the read held the lock.
+func TestDryRunUnlocked_LetsApplyProceedAndSeesOneMoment(t *testing.T) {
+	t.Parallel()
+	a, key := newShop(t, fsm.Options{}), fsm.EncodePlainKey("k")
+	a.done(operation("set", key, "before"))
+	tx := transaction(0, a.slowScan(), operation("get", key))
+	ctx := hookedContext{t.Context(), sync.OnceFunc(func() { a.done(operation("set", key, "after")) })}
+	d := a.m.DryRunUnlocked(ctx, fsm.LocalRunOptions{Key: keyOf(0)}, tx)
+	if d.Err != nil || d.NeedsLog || d.Work <= fsm.MaxWork || d.Replies[1].Str != "before" {
+		t.Errorf("got %+v", d)
+	}
+	if got := a.dryRun(operation("get", key)).Replies[0].Str; got != "after" {
+		t.Errorf("the write has left %q", got)
+	}
+}
+
+func TestDryRunUnlocked_StopsWhenItMust(t *testing.T) {
+	t.Parallel()
+	for want, interrupt := range map[session.Code]func(*shop, context.CancelFunc){
+		session.CodeOverloaded:  func(_ *shop, cancel context.CancelFunc) { cancel() },
+		session.CodeUnavailable: func(a *shop, _ context.CancelFunc) { restoreInto(a, snapshotOf(t, a.m)) },
+	} {
+		a := newShop(t, fsm.Options{})
+		tx := transaction(0, a.slowScan())
+		inner, cancel := context.WithCancel(t.Context())
+		ctx := hookedContext{inner, sync.OnceFunc(func() { interrupt(a, cancel) })}
+		d := a.m.DryRunUnlocked(ctx, fsm.LocalRunOptions{Key: keyOf(0)}, tx)
+		if session.CodeOf(d.Err) != want || (inner.Err() != nil && d.Work > fsm.MaxPipelineWork) {
+			t.Errorf("got %v after %d units, want %v", d.Err, d.Work, want)
+		}
+	}
+}
+
+func restoreInto(a *shop, snapshot []byte) {
+	if err := a.m.Restore(strings.NewReader(string(snapshot))); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+func TestTransact_RejectsTooMuchWork(t *testing.T) {
+	t.Parallel()
+	a, key := newShop(t, fsm.Options{}), fsm.EncodePlainKey("k")
+	scan, write := a.slowScan(), operation("set", key, "v")
+	if d := a.dryRun(scan); !d.Unfinished {
+		t.Errorf("the dry run under the lock has finished: %+v", d)
+	}
+	if d := a.dryRunUnlocked(transaction(0, write, scan)); !errors.Is(d.Err, fsm.ErrTooMuchWork) {
+		t.Errorf("dry run: got %+v", d)
+	}
+	if out := a.exec(write, scan); !errors.Is(out.Err, fsm.ErrTooMuchWork) {
+		t.Errorf("apply: got %+v", out)
+	}
+	if a.dryRun(operation("exists", key)).Replies[0].Int != 0 {
+		t.Error("the rejected transaction has written")
+	}
+}
+
+func TestRangeRemoval_CostDoesNotGrowWithTheRange(t *testing.T) {
+	t.Parallel()
+	a, list, zset := newShop(t, fsm.Options{}), fsm.EncodePlainKey("l"), fsm.EncodePlainKey("z")
+	const n, perCommand = 50_000, 2000
+	for start := 0; start < n; start += perCommand {
+		var args []string
+		for i := range perCommand {
+			args = append(args, strconv.Itoa(start+i), strconv.Itoa(start+i))
+		}
+		a.done(operation("rpush", append([]string{list}, args...)...))
+		a.done(operation("zadd", append([]string{zset}, args...)...))
+	}
+	if d := a.dryRun(operation("ltrim", list, "40000", "-1")); d.Err != nil {
+		t.Errorf("LTRIM is not cheap: %v", d.Err)
+	}
+	d := a.dryRunUnlocked(transaction(0, operation("zremrangebyscore", zset, "-inf", "20000")))
+	if d.Err != nil || d.Work > fsm.MaxWork*n/1_000_000 {
+		t.Errorf("ZREMRANGEBYSCORE would not fit on a million members: %d units, %v", d.Work, d.Err)
+	}
+}

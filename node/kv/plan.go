@@ -1,0 +1,55 @@
+package kv
+
+import (
+	"context"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/node/batching"
+)
+
+// plannedCommand is the transactions of one log command.
+type plannedCommand struct {
+	transactions []*fsmpb.Transaction
+	work         keyspace.Work // that their dry runs have measured
+}
+
+// planCommand selects the leading transactions of a batch. firstWork is from the dry run of the first. The command ends
+// before an expensive transaction, which may turn out to be a read.
+func (k *authenticatedApp) planCommand(batch []*fsmpb.Transaction, firstWork keyspace.Work) plannedCommand {
+	n, work := 1, firstWork
+	for ; n < len(batch) && work <= fsm.MaxPipelineWork; n++ {
+		d := k.service.fsm.DryRun(k.fsmKeyspaceAccess(k.service.log.NowMS()), batch[n])
+		if d.Unfinished {
+			break
+		}
+		work += d.Work
+	}
+	return plannedCommand{batch[:n], work}
+}
+
+// workLimit returns the work at which apply stops, so that the log's queues can trust the declared work. It has a
+// margin, because the state changes between the dry run and apply.
+func (c plannedCommand) workLimit() keyspace.Work {
+	const minMargin = 20_000 // the creation of a session, for example
+	return min(c.work+c.work/2+minMargin, fsm.MaxWork)
+}
+
+// submitPlanned submits a command. While even its first transaction exceeds the limit, it declares more work and
+// submits that transaction again.
+func (k *authenticatedApp) submitPlanned(
+	ctx context.Context, c plannedCommand, ticket uint64,
+) (_ *fsmpb.TransactResult, index uint64, _ error) {
+	const growth = 8
+	for {
+		t := &fsmpb.Transact{Transactions: c.transactions, Ticket: ticket, MaxWork: uint64(c.workLimit())}
+		declared := min(c.work, fsm.MaxWork).Duration()
+		result, index, err := k.service.core.Submit(batching.WithWork(ctx, declared), k.transactCommand(t))
+		out := result.GetTransact()
+		if err != nil || !out.GetNeedsMoreWork() || len(out.Outcomes) > 0 {
+			return out, index, err
+		}
+		c = plannedCommand{c.transactions[:1], growth * c.workLimit()}
+	}
+}
