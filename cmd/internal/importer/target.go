@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -178,17 +179,20 @@ func (r *importRun) writeBatchTransaction(ctx context.Context, keys []*keyToImpo
 		if err != nil {
 			return err
 		}
+		staged, err := decideAndStage(ctx, tx, keys, target, results)
+		if len(staged) > 0 {
+			defer tx.Del(ctx, slices.Collect(maps.Values(staged))...) // they also expire
+		}
+		if err != nil {
+			return err
+		}
 		commands := make([][]goredis.Cmder, len(keys))
 		some := false
-		now := time.Now()
 		_, err = tx.TxPipelined(ctx, func(p goredis.Pipeliner) error {
 			for i, b := range keys {
-				if b.deleted {
-					results[i].action, b.state = decideActionForDeletedKey(b, &target[i])
-				} else {
-					results[i].action, b.state = decideImportAction(b, &target[i], now)
+				if results[i].err == nil {
+					commands[i] = b.pipelineActionCommands(ctx, p, results[i].action, &target[i], staged[b])
 				}
-				commands[i] = b.pipelineActionCommands(ctx, p, results[i].action, &target[i], now)
 				some = some || len(commands[i]) > 0
 			}
 			return nil
@@ -217,6 +221,32 @@ func (r *importRun) writeBatchTransaction(ctx context.Context, keys []*keyToImpo
 	return results, err
 }
 
+// decideAndStage sets the action of each result, and returns the temporary names of the values that it has staged.
+func decideAndStage(
+	ctx context.Context, tx *goredis.Tx, keys []*keyToImport, target []redisValue, results []keyImportResult,
+) (map[*keyToImport]string, error) {
+	staged, now := map[*keyToImport]string{}, time.Now()
+	for i, b := range keys {
+		if b.deleted {
+			results[i].action, b.state = decideActionForDeletedKey(b, &target[i])
+			continue
+		}
+		results[i].action, b.state = decideImportAction(b, &target[i], now)
+		if results[i].action == actionNone {
+			continue
+		}
+		name, err := b.value.stage(ctx, tx)
+		if name != "" {
+			staged[b] = name
+		}
+		if err != nil && !isPerKeyError(err) {
+			return staged, err
+		}
+		results[i].err = err
+	}
+	return staged, nil
+}
+
 func lastCommand(commands []goredis.Cmder) goredis.Cmder {
 	if len(commands) == 0 {
 		return nil
@@ -226,7 +256,7 @@ func lastCommand(commands []goredis.Cmder) goredis.Cmder {
 
 // pipelineActionCommands adds the commands for an action. After a create, the last command checks that the key exists.
 func (key *keyToImport) pipelineActionCommands(
-	ctx context.Context, p goredis.Pipeliner, a targetKeyAction, target *redisValue, now time.Time,
+	ctx context.Context, p goredis.Pipeliner, a targetKeyAction, target *redisValue, staged string,
 ) (commands []goredis.Cmder) {
 	if a == actionDelete {
 		return []goredis.Cmder{p.Del(ctx, key.name)}
@@ -238,9 +268,10 @@ func (key *keyToImport) pipelineActionCommands(
 	if a == actionUpdate && expiresLater(target.expiry, expiry) { // touched in Hydrastore since
 		expiry = target.expiry
 	}
-	commands = append(commands, p.Del(ctx, key.name), p.Do(ctx, key.value.createKeyCommand(key.name)...))
+	commands = append(commands, p.Del(ctx, key.name))
+	commands = append(commands, key.value.pipelineStore(ctx, p, key.name, staged)...)
 	if !expiry.IsZero() {
-		commands = append(commands, p.PExpire(ctx, key.name, max(expiry.Sub(now), time.Millisecond)))
+		commands = append(commands, p.PExpire(ctx, key.name, max(time.Until(expiry), time.Millisecond)))
 	}
 	if a == actionCreate {
 		commands = append(commands, p.Exists(ctx, key.name))
