@@ -137,7 +137,8 @@ func TestDryRun_LargeValueIsNoRewrite(t *testing.T) {
 	t.Parallel()
 	a, padding := newShop(t, fsm.Options{}), strings.Repeat("x", 64<<10)
 	a.done(setText(1, padding+"3", "shop/ann"))
-	if d := a.dryRunUnlocked(transaction(0, setText(1, padding+"5", "shop/ann"))); d.Err != nil || !d.NeedsLog || d.Rewrite != nil {
+	d := a.dryRunUnlocked(transaction(0, setText(1, padding+"5", "shop/ann")))
+	if d.Err != nil || !d.NeedsLog || d.Rewrite != nil {
 		t.Errorf("error %v, needs the log: %v, is a rewrite: %v", d.Err, d.NeedsLog, d.Rewrite != nil)
 	}
 }

@@ -111,7 +111,8 @@ func TestCommands_ChargeForUnboundedWork(t *testing.T) {
 	for _, line := range []string{
 		"APPEND a x", "SETRANGE x 20000 x", "SETBIT x 200000 1", "BITCOUNT a", "HGETALL h", "HSCAN h 0 COUNT 900 MATCH x",
 		"HRANDFIELD h -2000", "SMEMBERS s", "SPOP s 900", "SUNIONSTORE x s", "SDIFF s s", "ZINTERCARD 2 z s",
-		"ZRANGESTORE x z 0 -1", "ZREMRANGEBYRANK z 0 500", "LRANGE l 0 -1", "LREM l 0 " + strings.Repeat("x", 64), "LPOP l 900",
+		"ZRANGESTORE x z 0 -1", "ZREMRANGEBYRANK z 0 500", "LRANGE l 0 -1", "LPOP l 900",
+		"LREM l 0 " + strings.Repeat("x", 64),
 	} {
 		if got := s.run(strings.Fields(line)...); got.Str != errBudget.Error() || s.writes > 0 {
 			t.Errorf("%s: got %.60s and %d writes, want %v", line, keyspacetest.Format(got), s.writes, errBudget)

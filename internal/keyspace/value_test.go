@@ -234,7 +234,8 @@ func TestCollections_BulkWritesMatchSingleOnes(t *testing.T) {
 				want += single.must(t, command+args).Int
 				all += args
 			}
-			if got := bulk.must(t, command+all).Int; got != want || !sameValue(bulk.dbs[0]["k"].Value, single.dbs[0]["k"].Value) {
+			got := bulk.must(t, command+all).Int
+			if got != want || !sameValue(bulk.dbs[0]["k"].Value, single.dbs[0]["k"].Value) {
 				t.Fatalf("%s, step %d: got %d, want %d, or the values differ", command, step, got, want)
 			}
 		}

@@ -15,7 +15,9 @@ import (
 
 // Transact applies the transactions of a command in order, until one conflicts, one does not fit into the command's
 // MaxWork, or MaxPipelineWork is exceeded. The result has their outcomes only if awaited is set.
-func (t *Table) Transact(a *Application, c *fsmpb.Transact, awaited bool) (_ *fsmpb.TransactResult, work keyspace.Work) {
+func (t *Table) Transact(
+	a *Application, c *fsmpb.Transact, awaited bool,
+) (_ *fsmpb.TransactResult, work keyspace.Work) {
 	for _, i := range c.Incidents {
 		t.countIncident(a, session.IncidentKind(i.Kind), i.Detail, i.Count)
 	}
