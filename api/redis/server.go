@@ -68,6 +68,7 @@ func New(config Config, service Service) (*Server, error) {
 	}
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
+		MinAge: timeToAuthenticate,
 	})
 	s.shares = newConnectionShares(s.config.MaxConnections)
 	if s.metrics, err = newMetrics(s); err != nil {
@@ -76,6 +77,10 @@ func New(config Config, service Service) (*Server, error) {
 	s.handshakes.Logger, s.handshakes.Failures = s.config.Logger, s.metrics.handshakeFailures
 	return s, nil
 }
+
+// timeToAuthenticate is how long a new connection cannot be evicted. With the fewest slots for connections before AUTH,
+// a node still accepts 512 of them a second.
+const timeToAuthenticate = 500 * time.Millisecond
 
 // acceptRetryDelay is how long Serve waits after Accept fails, for example for lack of file descriptors.
 const acceptRetryDelay = 50 * time.Millisecond

@@ -27,6 +27,9 @@ type Limits struct {
 	Trusted func(netip.Addr) bool
 	// StalledWrite is how long a write may block before its connection counts as idle. 0 means forever.
 	StalledWrite time.Duration
+	// MinAge protects a new connection from eviction, so that its client can authenticate however fast others connect.
+	// Add waits meanwhile, and further connections stay in the listen backlog. 0 means no protection.
+	MinAge time.Duration
 }
 
 // Limiter holds the open connections of one port. It is safe for concurrent use.
@@ -95,6 +98,7 @@ type Conn struct {
 	net.Conn
 	limiter *Limiter
 	key     subnetKey
+	added   time.Time
 	inUse   atomic.Bool
 
 	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
@@ -108,10 +112,18 @@ type Conn struct {
 	closeErr error
 }
 
-// Add starts tracking raw. If a limit is reached and no connection can be evicted, it closes raw and returns nil.
+// admitRetryDelay is how often Add looks for room while it waits.
+const admitRetryDelay = 2 * time.Millisecond
+
+// Add starts tracking raw. If a limit is reached and no connection can be evicted, it closes raw and returns nil. It
+// blocks for up to Limits.MinAge.
 func (lim *Limiter) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
 	victim, ok := lim.admit(c)
+	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
+		time.Sleep(min(admitRetryDelay, time.Until(end)))
+		victim, ok = lim.admit(c)
+	}
 	if victim != nil {
 		lim.evicted.Add(1)
 		_ = victim.close()
@@ -158,18 +170,24 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 		lim.removeLocked(victim)
 	}
 	lim.open++
+	c.added = time.Now()
 	lim.enlistLocked(c)
 	return victim, true
 }
 
-// oldestIdle returns the longest-idle connection, or nil if all are in use. The caller holds the limiter's lock.
+// oldestIdle returns the longest-idle connection, or nil if all are in use or new. The caller holds the limiter's lock.
 func oldestIdle(conns *list.List) *Conn {
 	for e := conns.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*Conn); !c.inUse.Load() || c.waits > 0 || c.isWriteStalled() {
+		if c := e.Value.(*Conn); c.isEvictableLocked() {
 			return c
 		}
 	}
 	return nil
+}
+
+func (c *Conn) isEvictableLocked() bool {
+	idle := !c.inUse.Load() || c.waits > 0 || c.isWriteStalled()
+	return idle && time.Since(c.added) >= c.limiter.limits.MinAge
 }
 
 // enlistLocked makes c the last candidate for eviction.

@@ -138,3 +138,22 @@ func TestSet_EvictsStalledWrite(t *testing.T) {
 		p.wantClosed("early")
 	})
 }
+
+// While others connect as fast as they can, a connection stays open long enough for its client to authenticate.
+func TestSet_SparesNewConnections(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, connlimit.Limits{Total: 2, MinAge: time.Second})
+		p.connect("quick", "192.0.2.1")
+		slow := p.connect("slow", "192.0.2.1")
+		began := time.Now()
+		go func() {
+			time.Sleep(time.Second / 2)
+			slow.Pin()
+		}()
+		if p.connect("third", "192.0.2.1") == nil || time.Since(began) != time.Second {
+			t.Errorf("the third connection waited %v, want admission after 1s", time.Since(began))
+		}
+		p.wantClosed("quick")
+	})
+}
