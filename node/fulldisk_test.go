@@ -39,6 +39,10 @@ func TestFullDisk_SingleNodeServesReads(t *testing.T) {
 	if _, err := one.Peek(t.Context(), with(stays.Key)); err != nil {
 		t.Errorf("a check: %v", err)
 	}
+	delegation := session.DelegationRequest{Label: "backup"}
+	if _, err := one.Delegate(t.Context(), with(stays.Key), delegation); !errors.Is(err, contract.ErrNoSpace) {
+		t.Errorf("a delegation: %v, want ErrNoSpace", err)
+	}
 	if _, err := one.Logout(t.Context(), with(goes.Key)); err != nil {
 		t.Errorf("a logout: %v", err)
 	}
@@ -87,8 +91,9 @@ func TestFullDisk_RedisClientsLogOut(t *testing.T) {
 	testutil.Eventually(t, "a rejected write", func() bool { return !accepted("append probe x")[0] })
 
 	got := accepted("set s:5"+ada, "del s:1", "set s:2"+anonymous, "del s:2",
-		`set s:3 {"cart":"b","passport":{"user":"ada"}}`, `set s:3 {"flash":"`+strings.Repeat("x", 100)+`"}`, "set s:4 {}")
-	if want := []bool{false, true, true, true, false, false, false}; !slices.Equal(got, want) {
+		`set s:3 {"cart":"b","passport":{"user":"ada"}}`, `set s:3 {"flash":"`+strings.Repeat("x", 100)+`"}`, "set s:4 {}",
+		"set large "+strings.Repeat("x", 1<<20))
+	if want := []bool{false, true, true, true, false, false, false, false}; !slices.Equal(got, want) {
 		t.Errorf("accepted %v, want %v", got, want)
 	}
 	left, err := c.nodes[0].ListSessions(t.Context(), contract.Call{Operator: true}, session.Filter{User: "shop/ada"},

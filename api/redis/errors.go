@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -56,8 +57,11 @@ func (c *conn) sendServiceError(err error) {
 	}
 	switch e.Code {
 	case session.CodeUnavailable:
-		c.closing = true
-		return
+		if !errors.Is(err, contract.ErrNoSpace) {
+			c.closing = true
+			return
+		}
+		prefix = "OOM " // every node rejects new data, and the connection still serves reads and deletions
 	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
 		c.forceLogout()
 		prefix, message = "", string(errNoAuth)

@@ -167,6 +167,7 @@ func TestServiceErrors_HaveCodes(t *testing.T) {
 		want string
 	}{
 		{contract.ErrNoQuorum(), "-LOADING "},
+		{&session.Error{Code: session.CodeUnavailable, Err: contract.ErrNoSpace}, "-OOM "},
 		{&session.Error{Code: session.CodeOverloaded}, "-LOADING "},
 		{contract.ErrOutcomeUnknown(), "-OUTCOMEUNKNOWN "},
 		{session.TooLarge("application_value", "at most 5"), "-TOOLARGE application_value: at most 5"},

@@ -9,10 +9,10 @@ import (
 const (
 	// logReserveBytes is the free space that is reserved for the log. It takes the writes that are under way when a disk
 	// becomes nearly full, and then the logouts and touches between two snapshots.
-	logReserveBytes = 64 << 20
+	logReserveBytes = 128 << 20
 	// snapshotFloorBytes is the part of the reserve that a snapshot must leave free, because an append that finds no space
 	// stops the node.
-	snapshotFloorBytes = 16 << 20
+	snapshotFloorBytes = 64 << 20
 	// spaceCheckBytes is how much of a snapshot is written between two measurements of the free space.
 	spaceCheckBytes = 1 << 20
 )
@@ -23,8 +23,8 @@ var ErrNoSpaceForSnapshot = errors.New("the disk has no space for a snapshot")
 // Space is the state of the data directory's disk, in bytes.
 type Space struct {
 	Free uint64
-	// Reserve is the free space that a node needs to keep appending and compacting: 64 MiB, the size of the newest
-	// snapshot and, with LogStoreWAL, one segment.
+	// Reserve is the free space that a node needs to keep appending and compacting: 128 MiB, space for the next snapshots
+	// and, with LogStoreWAL, two segments.
 	Reserve uint64
 }
 
@@ -35,6 +35,7 @@ func (s Space) IsNearlyFull() bool { return s.Free < s.Reserve }
 type spaceMeter struct {
 	freeBytes    func() (n uint64, known bool)
 	reserveBytes uint64 // without the part for a snapshot
+	floorBytes   uint64 // what a snapshot must leave free
 
 	newestBytes     atomic.Int64 // size of the newest snapshot
 	unfinishedBytes atomic.Int64 // of the snapshots that are being written
@@ -42,20 +43,26 @@ type spaceMeter struct {
 }
 
 func newSpaceMeter(cfg Config) *spaceMeter {
-	m := &spaceMeter{freeBytes: func() (uint64, bool) { return FreeBytes(cfg.Dir) }, reserveBytes: logReserveBytes}
+	m := &spaceMeter{
+		freeBytes:    func() (uint64, bool) { return FreeBytes(cfg.Dir) },
+		reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes,
+	}
 	if cfg.FreeBytes != nil {
 		m.freeBytes = func() (uint64, bool) { return cfg.FreeBytes(), true }
 	}
 	if cfg.LogStore == LogStoreWAL {
-		m.reserveBytes += uint64(cfg.SegmentBytes)
+		// A segment is allocated at once. One may take the disk into the reserve, and the next may be due during a snapshot.
+		m.reserveBytes += 2 * uint64(cfg.SegmentBytes)
+		m.floorBytes += uint64(cfg.SegmentBytes)
 	}
 	return m
 }
 
-// measure returns the state of the disk, or false if it is unknown. A snapshot that is being written uses the space
-// that was reserved for it, so it does not make the disk nearly full.
-func (m *spaceMeter) measure() (Space, bool) {
-	forSnapshot := max(0, m.newestBytes.Load()-m.unfinishedBytes.Load())
+// measure returns the state of the disk, or false if it is unknown. The next snapshot may be larger than the newest by
+// the growth of the log since then. That growth counts twice: the next snapshot keeps its space, and the one after it
+// needs as much again. A snapshot that is being written uses the space that was reserved for it.
+func (m *spaceMeter) measure(since logGrowth) (Space, bool) {
+	forSnapshot := max(0, m.newestBytes.Load()+2*int64(since.bytes)-m.unfinishedBytes.Load())
 	free, known := m.freeBytes()
 	space := Space{Free: free, Reserve: m.reserveBytes + uint64(forSnapshot)}
 	m.nearlyFull.Store(known && space.IsNearlyFull())
@@ -64,7 +71,7 @@ func (m *spaceMeter) measure() (Space, bool) {
 
 // checkSpaceForSnapshot returns ErrNoSpaceForSnapshot unless a snapshot may grow by the given number of bytes.
 func (m *spaceMeter) checkSpaceForSnapshot(bytes int64) error {
-	if free, known := m.freeBytes(); known && free < snapshotFloorBytes+uint64(bytes) {
+	if free, known := m.freeBytes(); known && free < m.floorBytes+uint64(bytes) {
 		return fmt.Errorf("%w: %d MiB are free", ErrNoSpaceForSnapshot, free>>20)
 	}
 	return nil

@@ -27,9 +27,9 @@ func TestSpace_ReservesLogSegmentAndSnapshot(t *testing.T) {
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)
 		s, _ := openWithFreeBytes(t, cfg)
-		forLog := uint64(64 << 20)
+		forLog := uint64(128 << 20)
 		if kind == storage.LogStoreWAL {
-			forLog += uint64(cfg.SegmentBytes)
+			forLog += 2 * uint64(cfg.SegmentBytes)
 		}
 		wantReserve := func(when string, forSnapshot uint64) {
 			t.Helper()
@@ -49,27 +49,34 @@ func TestSpace_ReservesLogSegmentAndSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantReserve("after it was cancelled", 5)
+		store(t, s, entries(6, 7, 1))
+		wantReserve("after two entries of 7 bytes", 5+2*14)
 	})
 }
 
 func TestSpace_SnapshotLeavesSpaceForLog(t *testing.T) {
 	t.Parallel()
-	s, free := openWithFreeBytes(t, config(t, storage.LogStoreBoltDB))
-	free.Store(20 << 20)
-	sink := begin(t, s, 5, 1)
-	chunk := make([]byte, 64<<10)
-	var err error
-	for err == nil && free.Load() >= 16<<20 {
-		var n int
-		n, err = sink.Write(chunk)
-		free.Store(free.Load() - uint64(n))
-	}
-	if left := free.Load() >> 20; !errors.Is(err, storage.ErrNoSpaceForSnapshot) || left < 16 || left > 17 {
-		t.Errorf("the snapshot ended with %v and left %d MiB, want ErrNoSpaceForSnapshot and 16 to 17", err, left)
-	}
-	if err := sink.Cancel(); err != nil {
-		t.Fatal(err)
-	}
+	eachKind(t, func(t *testing.T, kind string) {
+		cfg := config(t, kind)
+		cfg.SegmentBytes = 4 << 20
+		floor := map[string]uint64{storage.LogStoreBoltDB: 64 << 20, storage.LogStoreWAL: 68 << 20}[kind]
+		s, free := openWithFreeBytes(t, cfg)
+		free.Store(floor + 4<<20)
+		sink := begin(t, s, 5, 1)
+		chunk := make([]byte, 64<<10)
+		var err error
+		for err == nil && free.Load() >= floor {
+			var n int
+			n, err = sink.Write(chunk)
+			free.Store(free.Load() - uint64(n))
+		}
+		if left := free.Load(); !errors.Is(err, storage.ErrNoSpaceForSnapshot) || left < floor || left > floor+2<<20 {
+			t.Errorf("the snapshot ended with %v and left %d bytes, want ErrNoSpaceForSnapshot and %d", err, left, floor)
+		}
+		if err := sink.Cancel(); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestSpace_NearlyFullDiskCompactsEarly(t *testing.T) {
@@ -89,7 +96,7 @@ func TestSpace_NearlyFullDiskCompactsEarly(t *testing.T) {
 		t.Error("8 MiB of log trigger a snapshot on an empty disk")
 	}
 
-	free.Store(60 << 20)
+	free.Store(120 << 20)
 	s.MeasureSpace()
 	if !trigger.ShouldSnapshot() || trigger.TrailingLogs() > usual/8 {
 		t.Errorf("snapshot %v with %d trailing entries, want true with at most %d",

@@ -92,7 +92,7 @@ func (s *Storage) VerifySnapshot() { s.snapshots.verifyNewest() }
 
 // MeasureSpace returns the state of the disk, or false if it is unknown. Call it regularly: while the last result is
 // nearly full, the store compacts the log early and keeps only one snapshot. It can block on a hung network disk.
-func (s *Storage) MeasureSpace() (Space, bool) { return s.space.measure() }
+func (s *Storage) MeasureSpace() (Space, bool) { return s.space.measure(s.trigger.currentLogGrowth()) }
 
 // Stats returns the store's statistics. Each call resets the maximum latency.
 func (s *Storage) Stats() Stats {

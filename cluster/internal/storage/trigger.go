@@ -16,8 +16,8 @@ const (
 
 // On a nearly full disk the log is compacted early and kept short, so that it reuses its space within the reserve.
 const (
-	nearlyFullSnapshotBytes = logReserveBytes / 8
-	nearlyFullTrailingBytes = logReserveBytes / 16
+	nearlyFullSnapshotBytes = 8 << 20
+	nearlyFullTrailingBytes = 4 << 20
 )
 
 // SnapshotTrigger decides when to snapshot and how much log to keep, based on bytes and commands. Raft counts entries,
