@@ -47,9 +47,9 @@ func TestCert_ClusterOverTLS(t *testing.T) {
 		t.Errorf("another name gives no new certificate:\n%s", out)
 	}
 	o.runLine(0, "health --address https://"+c.nodes[0].api, "")
-	if !strings.Contains(c.nodes[0].log(), "certificate files reloaded") {
-		t.Error("the running node has not read its new certificate")
-	}
+	testutil.Eventually(t, "the running node to read its new certificate", func() bool {
+		return strings.Contains(c.nodes[0].log(), "certificate files reloaded")
+	})
 }
 
 // awaitReadyOverTLS polls with `hydrastore health`.

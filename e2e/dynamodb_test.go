@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
@@ -37,6 +38,8 @@ func TestDynamoDB_TwoNodes(t *testing.T) {
 	c.must(1, http.StatusNoContent, logOut(issued.Key))
 	c.must(0, http.StatusUnauthorized, check(issued.Key))
 	for _, n := range c.nodes {
+		n.signal(syscall.SIGTERM) // the node flushes its log before it exits
+		n.awaitExit()
 		if strings.Contains(n.log(), "secret-of-the-test") {
 			t.Errorf("the log of %s holds the secret key", n.name)
 		}

@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -102,6 +103,8 @@ func TestLDAP_Login(t *testing.T) {
 	c.must(0, http.StatusCreated, disabled)
 	c.must(2, http.StatusUnauthorized, bob)
 	for _, n := range c.nodes {
+		n.signal(syscall.SIGTERM) // the node flushes its log before it exits
+		n.awaitExit()
 		if strings.Contains(n.log(), slapdtest.Password) {
 			t.Errorf("the log of %s holds a password", n.name)
 		}

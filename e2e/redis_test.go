@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -102,6 +103,8 @@ func TestRedisBackend_TwoNodes(t *testing.T) {
 	l.verify(c, admin)
 	c.must(1, http.StatusOK, check(key))
 	for _, n := range c.nodes {
+		n.signal(syscall.SIGTERM) // the node flushes its log before it exits
+		n.awaitExit()
 		if strings.Contains(n.log(), redistest.Password) {
 			t.Errorf("the log of %s holds Redis's password", n.name)
 		}
