@@ -34,6 +34,7 @@ type report struct {
 	Sizing         []sizingRow   `json:"sizing,omitempty"`
 	Logouts        []logoutRow   `json:"logouts,omitempty"`
 	Pressure       []pressureRow `json:"pressure,omitempty"`
+	LockHold       *lockHold     `json:"lock_hold,omitempty"` // with Pressure
 }
 
 // run starts, measures and stops the targets.
@@ -129,6 +130,9 @@ func (r *report) print(out io.Writer, asJSON bool) error {
 		printLogouts(out, r.Logouts)
 	case len(r.Pressure) > 0:
 		printPressure(out, r.Pressure)
+		if r.LockHold != nil {
+			r.LockHold.print(out)
+		}
 	default:
 		printTable(out, r.Rows)
 	}

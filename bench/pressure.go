@@ -41,8 +41,18 @@ type pressureRow struct {
 	PeakMemory int64          `json:"peak_memory_bytes"`
 }
 
-// measurePressure runs each case on new servers, after it has measured the bystanders alone.
-func (o options) measurePressure(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
+// measurePressure runs the chosen cases. If they are all, it also measures the state's lock.
+func (o options) measurePressure(ctx context.Context, l *testbed, r *report, progress io.Writer) (err error) {
+	if err = o.measureCases(ctx, l, r, progress); err != nil || len(o.pressure.cases) < len(pressureCases()) {
+		return err
+	}
+	fmt.Fprintln(progress, "running the worst case of each command")
+	r.LockHold, err = measureLockHold(ctx)
+	return err
+}
+
+// measureCases runs each case on new servers, after it has measured the bystanders alone.
+func (o options) measureCases(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
 	l.redisServer = testutil.ToolPath("redis", "bin", "redis-server")
 	l.settings = append([]string{pressureMemory}, l.settings...)
 	idle := map[string]bystanderStats{}
