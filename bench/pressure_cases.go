@@ -71,7 +71,7 @@ func fillCollection(ctx context.Context, p *target, n int, name, key string, ele
 		return err
 	}
 	defer conn.Close()
-	const perCommand = 2000
+	const perCommand = 1000
 	for first := 0; first < n; first += perCommand {
 		args := []any{name, key}
 		for i := first; i < min(n, first+perCommand); i++ {
