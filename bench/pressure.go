@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	pressureMemory = "--limits-memory=1GiB" // the default of the Helm chart
+	defaultMemoryMiB = 1024 // the default of the Helm chart
 
 	capacityClients = 24
 	// A case lasts three of these periods by default. Goodput counts in the last, when the queues have filled.
@@ -39,6 +40,7 @@ type pressureRow struct {
 	Bystanders bystanderStats `json:"bystanders"`
 	Idle       bystanderStats `json:"bystanders_idle"` // before the first case
 	PeakMemory int64          `json:"peak_memory_bytes"`
+	MemoryMiB  int            `json:"memory_limit_mib"` // of Hydrastore
 }
 
 // measurePressure runs the chosen cases. If they are all, it also measures the state's lock.
@@ -54,11 +56,10 @@ func (o options) measurePressure(ctx context.Context, l *testbed, r *report, pro
 // measureCases runs each case on new servers, after it has measured the bystanders alone.
 func (o options) measureCases(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
 	l.redisServer = testutil.ToolPath("redis", "bin", "redis-server")
-	l.settings = append([]string{pressureMemory}, l.settings...)
 	idle := map[string]bystanderStats{}
 	for _, name := range o.peers {
 		fmt.Fprintf(progress, "building and starting %s, and measuring it without pressure\n", name)
-		err := withBystanders(ctx, l, name, func(p *target, b *bystanders) error {
+		err := withBystanders(ctx, l.withMemory(defaultMemoryMiB), name, func(p *target, b *bystanders) error {
 			p.description = "pressure"
 			r.Configurations = append(r.Configurations, p.configuration(l.dir))
 			idle[name] = b.run(ctx, 3*o.pressure.period)
@@ -74,8 +75,8 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 				continue
 			}
 			fmt.Fprintf(progress, "%s: %s\n", c.name, name)
-			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name]}
-			err := withBystanders(ctx, l, name, func(p *target, b *bystanders) error {
+			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name], MemoryMiB: cmp.Or(c.memoryMiB, defaultMemoryMiB)}
+			err := withBystanders(ctx, l.withMemory(row.MemoryMiB), name, func(p *target, b *bystanders) error {
 				return o.pressure.measureCase(ctx, c, p, b, &row)
 			})
 			if err != nil {
@@ -85,6 +86,13 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 		}
 	}
 	return nil
+}
+
+// withMemory returns a testbed whose Hydrastore has this limits.memory, unless -set names another.
+func (t *testbed) withMemory(mib int) *testbed {
+	limited := *t
+	limited.settings = append([]string{fmt.Sprintf("--limits-memory=%dMiB", mib)}, t.settings...)
+	return &limited
 }
 
 // withBystanders starts a target with the sessions of the bystanders, calls f, and removes the target.
@@ -180,10 +188,10 @@ func printPressure(w io.Writer, all []pressureRow) {
 	}
 	for _, r := range all {
 		seen := r.Bystanders
-		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %d of %d | %d | %s | %s | %d |\n", r.Case, r.Peer, r.Capacity,
+		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %d of %d | %d | %s | %s | %d of %d |\n", r.Case, r.Peer, r.Capacity,
 			cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), r.Unknown, r.Sent, seen.Errors,
 			cell("%.1f", seen.ApplicationP99, r.Idle.ApplicationP99), cell("%.1f", seen.SiteP99, r.Idle.SiteP99),
-			r.PeakMemory>>20)
+			r.PeakMemory>>20, r.MemoryMiB)
 	}
 	for _, r := range all {
 		if r.Bystanders.FirstError != "" {

@@ -19,6 +19,7 @@ type pressureCase struct {
 	multiple    float64
 	connections int  // over all servers
 	overHTTP    bool // Redis cannot be the control
+	memoryMiB   int  // limits.memory; 0 = defaultMemoryMiB
 	prepare     func(context.Context, *target) (callerFactory, error)
 }
 
@@ -36,7 +37,7 @@ func pressureCases() []pressureCase {
 		{name: "list-inserts-10x", multiple: 10, connections: overloadConnections, prepare: listInserts},
 		{name: "scripts-10x", multiple: 10, connections: overloadConnections, prepare: scripts},
 		{name: "pipelined-reads", connections: 300, prepare: pipelinedReads},
-		{name: "trims", connections: 3, prepare: trims},
+		{name: "trims", connections: 3, memoryMiB: 4096, prepare: trims},
 		{name: "unions", connections: 12, prepare: unions},
 		{name: "patterns", connections: 12, prepare: patterns},
 		{name: "nested-values", connections: 12, prepare: nestedValues},
