@@ -2,13 +2,13 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -102,13 +102,16 @@ func encodeCommand(args ...any) []byte {
 func redisReplies(n int) func(*bufio.Reader) (outcome, error) {
 	return func(r *bufio.Reader) (worst outcome, err error) {
 		for left := n; left > 0; left-- {
-			line, err := r.ReadString('\n')
+			line, err := r.ReadSlice('\n')
 			if err != nil {
 				return rejected, err
 			}
-			length, _ := strconv.Atoi(strings.TrimSpace(line[1:])) // 0 unless the line has one
+			length := 0
+			if line[0] == '*' || line[0] == '$' {
+				length, _ = strconv.Atoi(string(bytes.TrimSpace(line[1:]))) // servers send valid numbers
+			}
 			switch {
-			case strings.HasPrefix(line, "-OUTCOMEUNKNOWN"):
+			case bytes.HasPrefix(line, []byte("-OUTCOMEUNKNOWN")):
 				worst = unknown
 			case line[0] == '-':
 				worst = max(worst, rejected)

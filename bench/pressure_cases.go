@@ -33,8 +33,9 @@ func pressureCases() []pressureCase {
 	return []pressureCase{
 		{name: "large-saves", multiple: 2.5, connections: overloadConnections, prepare: saves(20_000)},
 		{name: "small-saves", multiple: 2.5, connections: overloadConnections, prepare: saves(1_100)},
-		{name: "list-inserts", multiple: 2.5, connections: overloadConnections, prepare: listInserts},
-		{name: "list-inserts-10x", multiple: 10, connections: overloadConnections, prepare: listInserts},
+		{name: "list-inserts", multiple: 2.5, connections: overloadConnections, prepare: listInserts(20_000)},
+		{name: "list-inserts-10x", multiple: 10, connections: overloadConnections, prepare: listInserts(20_000)},
+		{name: "long-list-inserts-10x", multiple: 10, connections: overloadConnections, prepare: listInserts(500_000)},
 		{name: "scripts-10x", multiple: 10, connections: overloadConnections, prepare: scripts},
 		{name: "pipelined-reads", connections: 300, prepare: pipelinedReads},
 		{name: "trims", connections: 3, memoryMiB: 4096, prepare: trims},
@@ -102,11 +103,12 @@ func saves(bytes int) func(context.Context, *target) (callerFactory, error) {
 	}
 }
 
-// listInserts searches the end of a list of 20,000 elements: a few bytes that cause much work in apply.
-func listInserts(ctx context.Context, p *target) (callerFactory, error) {
-	const length = 20_000
-	err := fillCollection(ctx, p, length, "RPUSH", "list", member)
-	return pipelines(p, encodeCommand("LINSERT", "list", "AFTER", length-1, "x")), err
+// listInserts searches the end of a list: a few bytes that cause much work in apply.
+func listInserts(length int) func(context.Context, *target) (callerFactory, error) {
+	return func(ctx context.Context, p *target) (callerFactory, error) {
+		err := fillCollection(ctx, p, length, "RPUSH", "list", member)
+		return pipelines(p, encodeCommand("LINSERT", "list", "AFTER", length-1, "x")), err
+	}
 }
 
 func scripts(_ context.Context, p *target) (callerFactory, error) {

@@ -44,7 +44,7 @@ const (
 // HasherConfig configures a Hasher. A zero field selects its default.
 type HasherConfig struct {
 	Params     Argon2Params
-	Concurrent int       // concurrent hashes; default: the number of CPUs
+	Concurrent int       // concurrent hashes; default DefaultConcurrentHashes
 	Waiting    int       // waiting callers; further ones are rejected; default 256
 	Random     io.Reader // default crypto/rand.Reader
 }
@@ -83,7 +83,7 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		)
 	}
 	if c.Concurrent <= 0 {
-		c.Concurrent = runtime.GOMAXPROCS(0)
+		c.Concurrent = DefaultConcurrentHashes()
 	}
 	if c.Waiting <= 0 {
 		c.Waiting = 256
@@ -102,6 +102,10 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 	h.decoy, err = h.Hash(context.Background(), "")
 	return h, err
 }
+
+// DefaultConcurrentHashes returns the number of processors less one, at least 1. Anybody can keep the hashes busy with
+// wrong passwords, so one processor stays free for checks and the log.
+func DefaultConcurrentHashes() int { return max(1, runtime.GOMAXPROCS(0)-1) }
 
 // MaxConcurrency returns the maximum number of concurrent hashes.
 func (h *Hasher) MaxConcurrency() int { return cap(h.slots) }

@@ -88,13 +88,15 @@ func isRevocation(c *fsmpb.Command) bool {
 		return true
 	case *fsmpb.Command_Transact:
 		transactions := kind.Transact.GetTransactions()
-		return len(transactions) > 0 && !slices.ContainsFunc(transactions, doesMoreThanDelete)
+		doesMore := func(t *fsmpb.Transaction) bool { return !OnlyDeletes(t) }
+		return len(transactions) > 0 && !slices.ContainsFunc(transactions, doesMore)
 	}
 	return false
 }
 
-func doesMoreThanDelete(t *fsmpb.Transaction) bool {
-	return slices.ContainsFunc(t.GetOperations(), func(o *fsmpb.Operation) bool { return !IsDeletion(o.GetName()) })
+// OnlyDeletes reports whether all commands of a transaction are deletions.
+func OnlyDeletes(t *fsmpb.Transaction) bool {
+	return !slices.ContainsFunc(t.GetOperations(), func(o *fsmpb.Operation) bool { return !IsDeletion(o.GetName()) })
 }
 
 // IsDeletion reports whether a Redis command, in lower case, counts as a revocation.

@@ -15,5 +15,5 @@ func (l Limits) MaxCommandBytes() int { return l.BatchBytes / 4 * 3 }
 
 // FitsBatch reports whether a load is within the limits of a batch, which are also those of a log entry.
 func (l Limits) FitsBatch(load Load) bool {
-	return load.Commands <= l.BatchCommands && load.Bytes <= l.BatchBytes && load.Work <= maxEntryWork
+	return load.Commands <= l.BatchCommands && load.Bytes <= l.BatchBytes && load.Work <= MaxEntryWork
 }

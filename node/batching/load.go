@@ -11,8 +11,8 @@ const (
 	costPerCommand = 10 * time.Microsecond
 	costPerByte    = 40 * time.Nanosecond
 
-	// maxEntryWork limits the declared work in a batch or an entry, unless it has only one command.
-	maxEntryWork = 10 * time.Millisecond
+	// MaxEntryWork limits the declared work in a batch or an entry, unless it has only one command.
+	MaxEntryWork = 10 * time.Millisecond
 )
 
 // Load is the size of a command, a batch or a log entry.

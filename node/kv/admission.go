@@ -2,10 +2,13 @@ package kv
 
 import (
 	"context"
+	"runtime"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/node/batching"
 )
@@ -26,4 +29,37 @@ func (k *authenticatedApp) admit(ctx context.Context, t contract.Transaction) er
 func usesApplicationShare(c contract.Command) bool {
 	command := keyspace.Lookup(c.Name)
 	return command != nil && command.Flags&keyspace.Write != 0 && !batching.IsDeletion(command.Name)
+}
+
+// acquireSlot waits for a slot in which to run tx. The log may have filled meanwhile, so a write is admitted again.
+// Deletions are a flow of their own, so that a logout waits behind no other commands of its application.
+func (k *authenticatedApp) acquireSlot(
+	ctx context.Context, slots *fairqueue.Semaphore, tx *fsmpb.Transaction,
+) (release func(), err error) {
+	if batching.OnlyDeletes(tx) {
+		return slots.Acquire(ctx, k.name+" deletions")
+	}
+	release, err = slots.Acquire(ctx, k.name)
+	if err != nil || !fsm.MayWrite(tx) {
+		return release, err
+	}
+	if err := k.service.log.Admit(ctx, batching.ApplicationFlow(k.name)); err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
+}
+
+// newQuickSlots returns the semaphore for cheap reads and dry runs. One application gets all processors but one.
+//
+// Without it, the application with the most connections would get the processors. Its requests would also hold the
+// state's read lock in their hundreds, and apply would wait for all of them each time that it takes the lock.
+func newQuickSlots() *fairqueue.Semaphore {
+	return fairqueue.NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), "commands")
+}
+
+// newExpensiveSlots returns the semaphore for expensive reads and dry runs. They get half of the processors, and one
+// application half of those.
+func newExpensiveSlots() *fairqueue.Semaphore {
+	return fairqueue.NewSemaphore(max(2, runtime.GOMAXPROCS(0)/2), "expensive commands")
 }

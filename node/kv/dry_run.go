@@ -2,32 +2,55 @@ package kv
 
 import (
 	"context"
-	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// newDryRunSlots returns the semaphore for expensive reads and dry runs. Its flows are applications, and one of them
-// gets at most half of the slots.
-func newDryRunSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(max(2, runtime.GOMAXPROCS(0)/2), "expensive commands")
+// dryRunner runs consecutive transactions of a pipeline on this node's state. The cheap ones share one slot, which it
+// takes for the first of them. The caller must call releaseSlot before it waits for anything else.
+type dryRunner struct {
+	app     *authenticatedApp
+	release func() // nil without a slot
 }
 
-// dryRun runs a transaction on this node's state. A cheap one waits for nothing.
-func (k *authenticatedApp) dryRun(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
-	d := k.service.fsm.DryRun(k.fsmKeyspaceAccess(nowMS), tx)
+func (r *dryRunner) releaseSlot() {
+	if r.release != nil {
+		r.release()
+		r.release = nil
+	}
+}
+
+// runQuick gives up on an expensive transaction; see fsm.DryRunResult.Unfinished.
+func (r *dryRunner) runQuick(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
+	k := r.app
+	if r.release == nil {
+		var err error
+		if r.release, err = k.acquireSlot(ctx, k.service.quickSlots, tx); err != nil {
+			return failedDryRun(err)
+		}
+	}
+	return k.service.fsm.DryRun(k.fsmKeyspaceAccess(nowMS), tx)
+}
+
+// run runs a transaction of any cost.
+func (r *dryRunner) run(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
+	d := r.runQuick(ctx, tx, nowMS)
 	if d.Unfinished {
-		d = k.dryRunExpensive(ctx, tx, nowMS)
+		r.releaseSlot()
+		d = r.app.dryRunExpensive(ctx, tx, nowMS)
 	}
 	if d.Rewrite != nil {
-		k.deferRewrite(&d)
+		r.app.deferRewrite(&d)
 	}
 	return d
+}
+
+func failedDryRun(err error) fsm.DryRunResult {
+	return fsm.DryRunResult{Outcome: failedOutcomes(err, 1)[0]}
 }
 
 // dryRunExpensive keeps a read out of the log even if it meets a key that has just expired: only the clock needs an
@@ -39,15 +62,15 @@ func (k *authenticatedApp) dryRunExpensive(ctx context.Context, tx *fsmpb.Transa
 			return d
 		}
 		if err := k.advanceClock(ctx); err != nil {
-			return fsm.DryRunResult{Outcome: failedOutcomes(err, 1)[0]}
+			return failedDryRun(err)
 		}
 	}
 }
 
 func (k *authenticatedApp) dryRunInSlot(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
-	release, err := k.service.dryRunSlots.Acquire(ctx, k.name)
+	release, err := k.acquireSlot(ctx, k.service.expensiveSlots, tx)
 	if err != nil {
-		return fsm.DryRunResult{Outcome: failedOutcomes(err, 1)[0]}
+		return failedDryRun(err)
 	}
 	defer release()
 	return k.service.fsm.DryRunUnlocked(ctx, k.fsmKeyspaceAccess(nowMS), tx)
@@ -75,7 +98,9 @@ func (k *authenticatedApp) prepareScripts(
 	if ticket == 0 {
 		return k.runLocally(ctx, batch, nowMS)
 	}
-	d := k.dryRun(ctx, batch[0], nowMS)
+	runner := dryRunner{app: k}
+	defer runner.releaseSlot()
+	d := runner.run(ctx, batch[0], nowMS)
 	if d.Err != nil {
 		return []fsm.TxOutcome{d.Outcome}, stepReturn, 0
 	}

@@ -127,7 +127,7 @@ func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.T
 	}
 	for ticket := uint64(0); ; {
 		var more []fsm.TxOutcome
-		more, ticket = k.submitTransactions(ctx, k.planCommand(batch[len(outcomes):], work), ticket)
+		more, ticket = k.submitTransactions(ctx, k.planCommand(ctx, batch[len(outcomes):], work), ticket)
 		outcomes = append(outcomes, more...)
 		if ticket == 0 && len(outcomes) > 0 {
 			return outcomes
@@ -151,13 +151,15 @@ func (k *authenticatedApp) runUnconfirmed(
 	ctx context.Context, batch []*fsmpb.Transaction,
 ) (outcomes []fsm.TxOutcome, next step, nextWork keyspace.Work) {
 	s := k.service
+	runner := dryRunner{app: k}
+	defer runner.releaseSlot()
 	var work keyspace.Work
 	for _, tx := range batch {
 		if !fsm.MayWrite(tx) {
 			return outcomes, stepConfirm, 0
 		}
 		hasOwnWrites := s.log.AppliedIndex() >= s.lastWrite.Load() // before the state is read
-		d := k.dryRun(ctx, tx, s.log.NowMS())
+		d := runner.run(ctx, tx, s.log.NowMS())
 		switch {
 		case session.CodeOf(d.Err) == session.CodeOverloaded:
 			return append(outcomes, d.Outcome), stepReturn, 0
@@ -181,9 +183,14 @@ func (k *authenticatedApp) runLocally(
 	ctx context.Context, batch []*fsmpb.Transaction, nowMS int64,
 ) (outcomes []fsm.TxOutcome, next step, nextWork keyspace.Work) {
 	s := k.service
+	runner := dryRunner{app: k}
+	defer runner.releaseSlot()
 	var work keyspace.Work
 	for _, tx := range batch {
-		d := k.dryRun(ctx, tx, nowMS)
+		d := runner.run(ctx, tx, nowMS)
+		if session.CodeOf(d.Err) == session.CodeOverloaded {
+			return append(outcomes, d.Outcome), stepReturn, 0
+		}
 		if s.needsReplication(d) || !s.queueTouches(d) {
 			return outcomes, stepSubmit, d.Work
 		}

@@ -36,7 +36,8 @@ type Service struct {
 	fsm    *fsm.Machine
 	log    core.Log
 
-	dryRunSlots     *fairqueue.Semaphore
+	quickSlots      *fairqueue.Semaphore
+	expensiveSlots  *fairqueue.Semaphore
 	classifiers     sync.Map // application name → *classifier
 	applicationKeys appKeyTouchSchedule
 	incidents       unreplicatedIncidentCounts
@@ -53,7 +54,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
-		dryRunSlots: newDryRunSlots(),
+		quickSlots:  newQuickSlots(), expensiveSlots: newExpensiveSlots(),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

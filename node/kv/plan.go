@@ -7,6 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // plannedCommand is the transactions of one log command.
@@ -17,11 +18,15 @@ type plannedCommand struct {
 
 // planCommand selects the leading transactions of a batch. firstWork is from the dry run of the first. The command ends
 // before an expensive transaction, which may turn out to be a read.
-func (k *authenticatedApp) planCommand(batch []*fsmpb.Transaction, firstWork keyspace.Work) plannedCommand {
+func (k *authenticatedApp) planCommand(
+	ctx context.Context, batch []*fsmpb.Transaction, firstWork keyspace.Work,
+) plannedCommand {
+	runner := dryRunner{app: k}
+	defer runner.releaseSlot()
 	n, work := 1, firstWork
 	for ; n < len(batch) && work <= fsm.MaxPipelineWork; n++ {
-		d := k.service.fsm.DryRun(k.fsmKeyspaceAccess(k.service.log.NowMS()), batch[n])
-		if d.Unfinished {
+		d := runner.runQuick(ctx, batch[n], k.service.log.NowMS())
+		if d.Unfinished || session.CodeOf(d.Err) == session.CodeOverloaded {
 			break
 		}
 		work += d.Work

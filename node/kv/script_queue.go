@@ -189,7 +189,7 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 	if next == stepReturn {
 		return outcomes, ticket
 	}
-	more, ticket := k.submitTransactions(ctx, k.planCommand(batch[len(outcomes):], work), ticket)
+	more, ticket := k.submitTransactions(ctx, k.planCommand(ctx, batch[len(outcomes):], work), ticket)
 	return append(outcomes, more...), ticket
 }
 

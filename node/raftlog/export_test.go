@@ -52,9 +52,10 @@ var (
 	FinishSubmissions = finishSubmissions
 )
 
-// Open, Close, Submit, Take and Applied expose its methods.
-func (in *leaderInbox) Open(epoch uint64) { in.openEpoch(epoch) }
-func (in *leaderInbox) Close()            { in.closeEpoch() }
+// Open, Close, Rest, Submit, Take and Applied expose its methods.
+func (in *leaderInbox) Rest(group string, d time.Duration) { in.rest(group, d) }
+func (in *leaderInbox) Open(epoch uint64)                  { in.openEpoch(epoch) }
+func (in *leaderInbox) Close()                             { in.closeEpoch() }
 func (in *leaderInbox) Submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
 	return in.submit(from, r)
 }

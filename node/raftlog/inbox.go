@@ -15,6 +15,7 @@ type batchSubmission struct {
 	origin      string
 	incarnation uint64
 	number      uint64
+	group       string
 	load        batching.Load
 	encoded     []byte
 
@@ -59,11 +60,15 @@ type leaderInbox struct {
 	closed  bool
 	queue   fairqueue.Queue[string, *batchSubmission] // by group of flows
 	origins map[string]*originDedupState
-	ready   chan struct{} // capacity 1: signals new batches
+	resting map[string]bool // groups whose batches are held back; see rest
+	ready   chan struct{}   // capacity 1: signals new batches
 }
 
 func newLeaderInbox(l Limits) *leaderInbox {
-	return &leaderInbox{limits: l, closed: true, origins: map[string]*originDedupState{}, ready: make(chan struct{}, 1)}
+	return &leaderInbox{
+		limits: l, closed: true, origins: map[string]*originDedupState{}, resting: map[string]bool{},
+		ready: make(chan struct{}, 1),
+	}
 }
 
 // openEpoch starts accepting batches for the Raft term epoch. Reopening the same term keeps its deduplication state.
@@ -98,7 +103,8 @@ func (in *leaderInbox) rejectQueueLocked() {
 func (in *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
 	fresh := &batchSubmission{
 		origin: from, incarnation: r.Incarnation, number: r.Number, encoded: r.Batch, done: make(chan struct{}),
-		load: batching.Load{Commands: int(r.Commands), Bytes: len(r.Batch), Work: time.Duration(r.WorkNs)},
+		group: r.Group,
+		load:  batching.Load{Commands: int(r.Commands), Bytes: len(r.Batch), Work: time.Duration(r.WorkNs)},
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -127,11 +133,28 @@ func (in *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmis
 	}
 	o.items[r.Number] = fresh
 	in.queue.Push([]string{r.Group}, fresh.load.Cost(), fresh)
+	in.signalReady()
+	return fresh
+}
+
+func (in *leaderInbox) signalReady() {
 	select {
 	case in.ready <- struct{}{}:
 	default:
 	}
-	return fresh
+}
+
+// rest holds back the batches of a group for d.
+func (in *leaderInbox) rest(group string, d time.Duration) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.resting[group] = true
+	time.AfterFunc(d, func() {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		delete(in.resting, group)
+		in.signalReady()
+	})
 }
 
 func rejectSubmission(i *batchSubmission) *batchSubmission {
@@ -165,7 +188,8 @@ func (in *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	var load batching.Load
-	for next := in.queue.Next(); next != nil; next = in.queue.Next() {
+	mayEnter := func(group string) bool { return !in.resting[group] }
+	for next := in.queue.NextInGroup(mayEnter); next != nil; next = in.queue.NextInGroup(mayEnter) {
 		load = load.Add(next.Value.load)
 		if len(items) > 0 && !in.limits.FitsBatch(load) {
 			break

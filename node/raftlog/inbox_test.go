@@ -3,6 +3,7 @@ package raftlog_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
@@ -213,4 +214,24 @@ func TestInbox_TakeRespectsEntryLimits(t *testing.T) {
 	if fmt.Sprint(sizes) != "[2 2 1]" {
 		t.Errorf("entries of %v batches, want [2 2 1]", sizes)
 	}
+}
+
+func TestInbox_RestingGroupWaits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := raftlog.NewInbox(limits())
+		b.Open(5)
+		heavy := request(5, 1, 1, 1)
+		heavy.Group = "heavy"
+		b.Rest("heavy", time.Second)
+		rested, other := b.Submit("a", heavy), b.Submit("b", request(5, 1, 1, 1))
+		if entry := b.Take(); len(entry) != 1 || entry[0] != other {
+			t.Errorf("the entry has %d batches, want only the other group's", len(entry))
+		}
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if entry := b.Take(); len(entry) != 1 || entry[0] != rested {
+			t.Errorf("after the rest, the entry has %d batches, want the group's", len(entry))
+		}
+	})
 }

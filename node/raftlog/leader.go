@@ -105,13 +105,26 @@ func (l *leader) commitInitialLeaderTime(ctx context.Context, epoch uint64) bool
 func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 	for ctx.Err() == nil {
 		if items := l.log.inbox.takeBatchesForNextEntry(); len(items) > 0 {
+			started := time.Now()
 			l.commitEntry(ctx, epoch, items)
+			l.restAfterLongEntry(items[0], time.Since(started))
 			continue
 		}
 		select {
 		case <-l.log.inbox.ready:
 		case <-ctx.Done():
 		}
+	}
+}
+
+// maxRest limits a rest after an entry that was slow for other reasons, such as a stalled disk.
+const maxRest = 250 * time.Millisecond
+
+// restAfterLongEntry holds a group back for as long as its entry took, if that was one command with more work than an
+// entry should have. A request takes the state's lock several times, and would otherwise meet such a command each time.
+func (l *leader) restAfterLongEntry(first *batchSubmission, took time.Duration) {
+	if first.load.Work > batching.MaxEntryWork {
+		l.log.inbox.rest(first.group, min(took, maxRest))
 	}
 }
 
