@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -92,4 +93,34 @@ func TestSessions_LinearizableUnderOverload(t *testing.T) {
 	keys := c.createRegisters(t)
 	defer c.startFlood(t)()
 	c.checkSessionsLinearizable(t, keys)
+}
+
+// A load balancer must not take away nodes that shed load, or the others would get all of it.
+func TestReady_HoldsWhileLoadIsShed(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, func(_ int, config *node.Config) { withTinyQueues(config) })
+	defer c.startFlood(t)()
+	for i, n := range c.nodes {
+		var latest uint64
+		testutil.Eventually(t, "a node that is ready while it sheds load", func() error {
+			previous := latest
+			latest = shedCount(t, n)
+			err := n.Ready(false)
+			if previous == 0 || latest == previous {
+				return errors.Join(fmt.Errorf("node %d has shed nothing since the last look", i), err)
+			}
+			return err
+		})
+	}
+}
+
+func shedCount(t *testing.T, n *node.Node) (count uint64) {
+	status, err := n.ClusterStatus(t.Context(), contract.Call{Operator: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, shed := range status.Shed {
+		count += shed.Count
+	}
+	return count
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"context"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -15,4 +16,18 @@ func HoldDecodeSlot(t *testing.T, k contract.Keyspace) (release func()) {
 		t.Fatal(err)
 	}
 	return release
+}
+
+// HoldQuickSlots takes all slots for cheap commands that k's application can get.
+func HoldQuickSlots(t *testing.T, k contract.Keyspace) {
+	c := k.(*connKeyspace)
+	done, cancel := context.WithCancel(t.Context())
+	cancel()
+	for {
+		release, err := c.service.quickSlots.Acquire(done, c.name)
+		if err != nil {
+			return
+		}
+		t.Cleanup(release)
+	}
 }
