@@ -302,6 +302,7 @@ func TestOwner_StopsAtDeadline(t *testing.T) {
 	c := classifier(t, profile.Options{Source: `{name: a, keys: ["{id}"], user: [u], encodings: [php-session]}`})
 	content := set(strings.Repeat("a|N;", 10_000) + "u|i:42;")
 	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	for _, want := range []string{"42", unreadable} {
 		if got := describe(c.ExtractOwner(content.WithBudget(payload.NewBudget(ctx, profile.MaxDecodeBytes)))); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -81,8 +81,8 @@ func (b *Batch) MarkSent() Commands {
 	return live
 }
 
-// MarkInterrupted records that the log was unavailable during the batch's delivery, as in an election. The delay is then
-// not taken for overload.
+// MarkInterrupted records that the log was unavailable during the batch's delivery, as in an election. The delay is
+// then not taken for overload.
 func (b *Batch) MarkInterrupted() { b.interrupted = true }
 
 // Requeue requeues the commands after an attempt that had no effect, or could not be made. Abandoned commands, whose

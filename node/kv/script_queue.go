@@ -145,8 +145,8 @@ func (q *scriptQueues) leadingJobs(name scriptQueueName) (jobs []*scriptJob) {
 	return jobs
 }
 
-// returnCalls ends the calls that have outcomes. Their pending jobs are left to the client's next call, which bounds the
-// memory held by results. If keys are reserved for a retry of those jobs, their call stays.
+// returnCalls ends the calls that have outcomes. Their pending jobs are left to the client's next call, which bounds
+// the memory held by results. If keys are reserved for a retry of those jobs, their call stays.
 func (q *scriptQueues) returnCalls(name scriptQueueName, retriesUnderTicket bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -81,7 +81,7 @@ func TestQueue_BatchesRoutineLinesAndWritesWarningsAtOnce(t *testing.T) {
 		time.Sleep(logqueue.MaxDelay - 1)
 		log.Info("b")
 		check("before the delay")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		want = append(want, "msg=a n=1 g.k=2\nmsg=b n=1\n")
 		check("after the delay")
 		log.Info("c")
