@@ -68,7 +68,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	}
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrustedProxy,
-		StalledWrite: stalledWrite,
+		StalledWrite: stalledWrite, IdleBytes: idleBytes,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -107,8 +107,10 @@ func (s *Server) checkReady(local bool) error {
 func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	c := s.config
 	return &http.Server{
-		Handler: routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler)), DisableGeneralOptionsHandler: true,
-		ReadHeaderTimeout: c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
+		Handler: limitHeaderFields(routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler))),
+
+		DisableGeneralOptionsHandler: true,
+		ReadHeaderTimeout:            c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: s.trackConnState, ConnContext: connContext,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 		HTTP2: &http.HTTP2Config{
@@ -131,7 +133,7 @@ func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer,
 // ServeAdmin is Serve for the console and the whole REST API. It requires Config.AdminListener. Its connections have a
 // separate limit, so that a flood at the public listener does not lock admins out.
 func (s *Server) ServeAdmin(l net.Listener) error {
-	limiter := connlimit.New(connlimit.Limits{Total: maxOperatorConnections, StalledWrite: stalledWrite})
+	limiter := connlimit.New(connlimit.Limits{Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes})
 	return s.serveTCP(s.adminServer, limiter, l)
 }
 

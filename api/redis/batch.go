@@ -203,9 +203,20 @@ func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 		c.sendReply(r.command, keyspace.Reply{}, errNoAuth)
 	default:
 		r.prepared = replies
-		reply, err := r.command.run(c, r)
+		reply, err := c.runConnectionCommand(r)
 		c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
 	}
+}
+
+func (c *conn) runConnectionCommand(r request) (keyspace.Reply, error) {
+	if r.command.flags&buildsReport != 0 {
+		release, err := c.server.reportSlots.Acquire(c.requestContext(), c.app.name)
+		if err != nil {
+			return keyspace.Reply{}, err
+		}
+		defer release()
+	}
+	return r.command.run(c, r)
 }
 
 // sendReply writes the reply, or the error if there is one.

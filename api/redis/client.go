@@ -15,7 +15,7 @@ func clientCommands() []commandSpec {
 		{name: "client|getname", arity: 2, run: (*conn).clientGetName},
 		{name: "client|id", arity: 2, run: (*conn).clientID},
 		{name: "client|info", arity: 2, run: (*conn).clientInfo},
-		{name: "client|list", arity: -2, run: (*conn).clientList},
+		{name: "client|list", arity: -2, flags: buildsReport, run: (*conn).clientList},
 		{name: "client|no-evict", arity: 3, run: (*conn).clientNoopToggle},
 		{name: "client|no-touch", arity: 3, run: (*conn).clientNoopToggle},
 		{name: "client|setinfo", arity: 4, run: (*conn).clientSetInfo},

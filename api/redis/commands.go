@@ -38,7 +38,8 @@ const (
 	whileSubscribed              // allowed for a RESP2 subscriber
 	notQueued                    // runs at once inside MULTI
 	notInMulti
-	batched // can join a pipeline batch, because it does not depend on the outcome of earlier commands
+	batched      // can join a pipeline batch, because it does not depend on the outcome of earlier commands
+	buildsReport // a few bytes make it build a large reply, so it waits for a slot of its application
 )
 
 // request is a call of a command.

@@ -12,11 +12,15 @@ type keyspaceEventHub struct {
 	broker   *pubsubBroker
 	registry *subscriptionRegistry
 	waiters  popWaiterQueues
+	anyKey   pacedCall // wakes the waiters of all keys, after a write to a key whose name the log does not have
 	stop     context.CancelFunc
 }
 
 // checkInterval is how often the node checks whether the application key of an idle subscriber has been revoked.
 const checkInterval = time.Second
+
+// anyKeyInterval limits how often writes wake the waiters of all keys, which can take milliseconds of apply.
+const anyKeyInterval = 250 * time.Millisecond
 
 func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Keyspace) *keyspaceEventHub {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -25,6 +29,7 @@ func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Ke
 		waiters: popWaiterQueues{queues: map[blockingPopKey][]*popWaiter{}},
 		stop:    cancel,
 	}
+	h.anyKey = pacedCall{interval: anyKeyInterval, f: h.waiters.wakeFirstWaiterOfAllKeys}
 	stopListening := k.Listen(h.handleEvent)
 	s.running.Go(func() {
 		h.broker.run(ctx)
@@ -42,7 +47,7 @@ func (h *keyspaceEventHub) handleEvent(e contract.KeyspaceEvent) {
 		h.broker.publish(e.Channel, e.Message)
 	case contract.KeyspaceReady:
 		if e.AnyKey {
-			h.waiters.wakeFirstWaiterOfAllKeys()
+			h.anyKey.call()
 		} else {
 			h.waiters.wakeFirstWaiterOfKey(e.DB, e.Key)
 		}

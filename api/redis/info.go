@@ -21,7 +21,7 @@ func infoCommands() []commandSpec {
 	none := constantReply(keyspace.Array())
 	noCluster := constantReply(keyspace.ErrorReply(keyspace.Error("ERR This instance has cluster support disabled")))
 	return []commandSpec{
-		{name: "info", arity: -1, run: (*conn).handleInfo},
+		{name: "info", arity: -1, flags: buildsReport, run: (*conn).handleInfo},
 		{
 			name: "role", arity: 1, run: constantReply(
 				keyspace.Array(keyspace.Bulk("master"), keyspace.Int(0), keyspace.Array())),

@@ -11,13 +11,13 @@ import (
 
 func introspectionCommands() []commandSpec {
 	return []commandSpec{
-		{name: "command", arity: -1, run: (*conn).commandInfo},
+		{name: "command", arity: -1, flags: buildsReport, run: (*conn).commandInfo},
 		{name: "command|count", arity: 2, run: (*conn).commandCount},
 		// redis-cli requests help texts; there are none
 		{name: "command|docs", arity: -2, run: constantReply(keyspace.Map())},
 		{name: "command|getkeys", arity: -3, run: (*conn).commandGetKeys},
-		{name: "command|info", arity: -2, run: (*conn).commandInfo},
-		{name: "command|list", arity: -2, run: (*conn).commandList},
+		{name: "command|info", arity: -2, flags: buildsReport, run: (*conn).commandInfo},
+		{name: "command|list", arity: -2, flags: buildsReport, run: (*conn).commandList},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/handshake"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
@@ -30,6 +31,7 @@ type Server struct {
 	commands       commandTable
 	metrics        *metrics
 	connections    *connlimit.Limiter
+	reportSlots    *fairqueue.Semaphore // one for each application; see buildsReport
 	shares         *connectionShares
 	budget         memoryBudget
 	quotaLog       loglimit.Limiter
@@ -70,6 +72,7 @@ func New(config Config, service Service) (*Server, error) {
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
 		MinAge: timeToAuthenticate,
 	})
+	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")
 	s.shares = newConnectionShares(s.config.MaxConnections)
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)

@@ -13,7 +13,7 @@ import (
 func configCommands() []commandSpec {
 	return []commandSpec{
 		{name: "config", arity: -2},
-		{name: "config|get", arity: -3, prepare: keyspaceCommandsForConfigGet, run: (*conn).configGet},
+		{name: "config|get", arity: -3, flags: buildsReport, prepare: keyspaceCommandsForConfigGet, run: (*conn).configGet},
 		{name: "config|set", arity: -4, prepare: keyspaceCommandsForConfigSet, run: (*conn).configSet},
 	}
 }
@@ -22,8 +22,20 @@ func anyPatternMatchesSetting(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return keyspace.Match(strings.ToLower(p), name) })
 }
 
+// checkSettingPatterns applies the limit of one pattern to all of them together, because each meets every setting.
+func checkSettingPatterns(patterns []string) error {
+	bytes := 0
+	for _, p := range patterns {
+		bytes += 1 + len(p)
+	}
+	if bytes > 1+keyspace.MaxPatternBytes {
+		return keyspace.ErrPatternTooLarge
+	}
+	return nil
+}
+
 func keyspaceCommandsForConfigGet(patterns []string) []contract.Command {
-	if !anyPatternMatchesSetting(patterns, keyspace.NotifySetting) {
+	if checkSettingPatterns(patterns) != nil || !anyPatternMatchesSetting(patterns, keyspace.NotifySetting) {
 		return nil
 	}
 	return []contract.Command{systemDBCommand("get", keyspace.NotifySetting)}
@@ -31,6 +43,9 @@ func keyspaceCommandsForConfigGet(patterns []string) []contract.Command {
 
 // configGet implements CONFIG GET for the Redis settings that have an equivalent in Hydrastore.
 func (c *conn) configGet(r request) (keyspace.Reply, error) {
+	if err := checkSettingPatterns(r.args); err != nil {
+		return keyspace.Reply{}, err
+	}
 	app, config := c.keyspace.Application(), &c.server.config
 	var pairs []string
 	for _, setting := range []struct {

@@ -3,6 +3,7 @@ package redis_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
 )
@@ -67,4 +68,18 @@ func TestConnections_ClientWithoutKeyClosesNoApplication(t *testing.T) {
 	for _, w := range pool {
 		w.play("+PONG", "PING")
 	}
+}
+
+func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {
+	t.Parallel()
+	h := start(t, func(c *redis.Config) { c.RequestTimeout = 200 * time.Millisecond })
+	h.server.HoldReportSlot(t, "shop")
+	shop, blog := h.open(), h.otherApplication().open()
+	for _, report := range []string{"INFO", "COMMAND", "COMMAND INFO get", "COMMAND LIST", "CLIENT LIST", "CONFIG GET x"} {
+		shop.play("-LOADING …", report)
+		if reply := blog.line(report); strings.HasPrefix(reply, "-") {
+			t.Errorf("%s of another application: got %s", report, reply)
+		}
+	}
+	blog.play("-TOOLARGE …", "CONFIG GET "+strings.Repeat("* ", 1000))
 }

@@ -30,6 +30,10 @@ type Limits struct {
 	// MinAge protects a new connection from eviction, so that its client can authenticate however fast others connect.
 	// Add waits meanwhile, and further connections stay in the listen backlog. 0 means no protection.
 	MinAge time.Duration
+	// IdleBytes bounds what connections have received without being in use, such as unfinished headers. While the sum
+	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than IdleBytes. 0 means
+	// no limit.
+	IdleBytes int64
 }
 
 // Limiter holds the open connections of one port. It is safe for concurrent use.
@@ -38,6 +42,7 @@ type Limiter struct {
 	started  time.Time
 	evicted  atomic.Uint64
 	rejected atomic.Uint64
+	received atomic.Int64 // the sum of Conn.received
 
 	mu      sync.Mutex
 	open    int
@@ -101,6 +106,8 @@ type Conn struct {
 	added   time.Time
 	inUse   atomic.Bool
 
+	closed    atomic.Bool
+	received  atomic.Int64 // bytes since the connection was last in use; see Limits.IdleBytes
 	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
 
 	// Guarded by limiter.mu.
@@ -240,7 +247,11 @@ func (lim *Limiter) removeLocked(c *Conn) {
 
 // SetInUse marks the connection as in use or idle.
 func (c *Conn) SetInUse(inUse bool) {
-	if c.inUse.Swap(inUse) == inUse || inUse {
+	if c.inUse.Swap(inUse) == inUse {
+		return
+	}
+	if inUse {
+		c.forgetReceived()
 		return
 	}
 	c.limiter.mu.Lock()
@@ -310,6 +321,8 @@ func (c *Conn) Close() error {
 }
 
 func (c *Conn) close() error {
+	c.closed.Store(true)
+	c.forgetReceived()
 	c.once.Do(func() { c.closeErr = c.Conn.Close() })
 	return c.closeErr
 }

@@ -157,3 +157,25 @@ func TestSet_SparesNewConnections(t *testing.T) {
 		p.wantClosed("quick")
 	})
 }
+
+func (c *fakeConn) Read(p []byte) (int, error) { return len(p), nil }
+
+func TestSet_BoundsBytesOfIdleConnections(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 10, IdleBytes: 100})
+	receive := func(name string, bytes int) *connlimit.Conn {
+		c := p.connect(name, "192.0.2.1")
+		if _, err := c.Read(make([]byte, bytes)); err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	receive("small", 100)
+	receive("complete", 800).SetInUse(true)
+	receive("closed", 800).Close()
+	receive("old", 400)
+	receive("new", 400)
+	p.wantClosed("closed")
+	receive("newest", 400)
+	p.wantClosed("closed", "old")
+}

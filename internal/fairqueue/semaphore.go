@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/session"
@@ -47,7 +48,20 @@ func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), e
 	if request != nil && !s.await(ctx, request) {
 		return nil, ErrOverloaded(s.work)
 	}
-	return sync.OnceFunc(func() { s.release(flow) }), nil
+	return (&slot{semaphore: s, flow: flow}).release, nil
+}
+
+// slot is a granted slot. It needs fewer allocations than sync.OnceFunc, and every Redis command takes one.
+type slot struct {
+	semaphore *Semaphore
+	flow      string
+	released  atomic.Bool
+}
+
+func (s *slot) release() {
+	if !s.released.Swap(true) {
+		s.semaphore.release(s.flow)
+	}
 }
 
 // takeSlotOrEnqueue returns a nil request if the caller has a slot or is not admitted.

@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
@@ -35,4 +36,19 @@ func TestAdmission_BusyApplicationLeavesProcessorToOthersAndItsLogouts(t *testin
 			t.Errorf("a logout of the busy application: got %v and %v, want one deleted key", reply, err)
 		}
 	})
+}
+
+func TestScript_TransactionStopsAtDeadline(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	conn, err := s.OpenKeyspace(t.Context(), contract.Call{Key: newDjangoApplication(t, s, "shop")}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	load := contract.Transaction{Commands: []contract.Command{{Name: "script", Args: []string{"load", "return 1"}}}}
+	if got := conn.Exec(ended, []contract.Transaction{load})[0]; session.CodeOf(got.Err) != session.CodeOverloaded {
+		t.Errorf("got %v and %v, want overloaded", got.Replies, got.Err)
+	}
 }

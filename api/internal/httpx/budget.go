@@ -150,11 +150,12 @@ func errBodyMemoryExhausted() error {
 
 // estimateHeaderBytes estimates the memory that a request's header occupies while the server waits for the body.
 func estimateHeaderBytes(r *http.Request) int64 {
+	const fieldOverhead = 100 // in the map of net/http
 	n := len(r.RequestURI)
 	for name, values := range r.Header {
 		n += len(name)
 		for _, v := range values {
-			n += len(v)
+			n += len(v) + fieldOverhead
 		}
 	}
 	return int64(n)

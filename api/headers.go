@@ -1,0 +1,35 @@
+package api
+
+import (
+	"net/http"
+	"time"
+)
+
+// net/http limits only the bytes of a request's header. Its map takes about 100 bytes for a line of five, so 16 KiB of
+// short lines occupy 300 KiB for as long as the client leaves the request unfinished.
+const (
+	// maxHeaderFields limits the fields of a request. Apache httpd, Envoy and HAProxy allow about 100 by default, and
+	// proxies add some.
+	maxHeaderFields = 200
+	// idleBytes limits the mean size of unfinished headers. It leaves room for a TLS handshake on every connection.
+	idleBytes = 3 << 10
+)
+
+// limitHeaderFields rejects a request with too many header fields, as net/http rejects one with too many bytes: with
+// status 431, and without waiting for its body.
+func limitHeaderFields(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fields := 0
+		for _, values := range r.Header {
+			fields += len(values)
+		}
+		if fields <= maxHeaderFields {
+			next.ServeHTTP(w, r)
+			return
+		}
+		r.Header = http.Header{} // the connection keeps the request until it has closed
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now())
+		w.Header().Set("Connection", "close")
+		http.Error(w, "431 Request Header Fields Too Large", http.StatusRequestHeaderFieldsTooLarge)
+	})
+}
