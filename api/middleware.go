@@ -50,6 +50,11 @@ func (rt *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 			// It may call the service several times.
 			c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
 		}
+		if r := c.Request(); !isCheck(r.Method, c.Path()) {
+			ctx, slot := contract.WithRequestSlot(r.Context(), r.Method)
+			defer slot.Release()
+			c.SetRequest(r.WithContext(ctx))
+		}
 		var code session.Code
 		if err := rt.callWithRecover(c, next); err != nil {
 			code = rt.writeError(c, id, rt.explainMissingConsole(c, err))
@@ -57,6 +62,11 @@ func (rt *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 		rt.logAndCountRequest(c, id, code, time.Since(started))
 		return nil
 	}
+}
+
+// isCheck reports whether a request only checks a session. Checks are cheap, and one page view can cause many at once.
+func isCheck(method, route string) bool {
+	return route == forwardauth.Path || (method == http.MethodGet && route == "/v1/session")
 }
 
 // callWithRecover runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts

@@ -13,6 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/rest"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -52,7 +53,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		MaxBodyBytes:  c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,
 		ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
-		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve, Document: document,
+		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve, Document: document, DocumentSlots: fairqueue.NewSemaphore(2, "downloads"),
 	}
 	if !c.AdminListener || kind != publicListener {
 		h.rest.Metrics = s.metrics.scrape

@@ -89,6 +89,7 @@ func (r *request) appendKeyspaceCommands(commands []contract.Command, db int) []
 }
 
 func (c *conn) executeBatch() {
+	c.endTurn()
 	if len(c.batch.pending) == 0 {
 		return
 	}

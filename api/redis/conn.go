@@ -42,7 +42,9 @@ type conn struct {
 	app          *sharedApplicationState // nil before AUTH
 	credentials  credentials
 	failedLogins int
+	keyless      int // commands since the connection was last authenticated
 
+	releaseTurn func() // nil outside a turn; see beginTurn
 	batch       pipelineBatch
 	multi       *multiState // nil outside MULTI
 	watches     watchedKeys
@@ -76,6 +78,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 func (c *conn) serve() {
 	defer c.close()
 	for c.canSendReplies() {
+		c.beginTurn()
 		f, err := c.in.Next()
 		if err != nil {
 			if _, malformed := errors.AsType[resp.ProtocolError](err); malformed {
@@ -86,6 +89,7 @@ func (c *conn) serve() {
 		}
 		c.commandBy = time.Time{}
 		c.dispatch(f)
+		c.countKeylessCommand()
 	}
 	c.flush()
 	if c.keyspace != nil {
@@ -94,11 +98,27 @@ func (c *conn) serve() {
 	}
 }
 
+// maxKeylessCommands limits the commands before AUTH. Each costs a parse and a reply, and can have two bytes.
+const maxKeylessCommands = 32
+
+func (c *conn) countKeylessCommand() {
+	if c.keyspace != nil {
+		c.keyless = 0
+		return
+	}
+	c.keyless++
+	if c.keyless >= maxKeylessCommands {
+		c.executeBatch()
+		c.closing = true
+	}
+}
+
 func (c *conn) close() {
 	if cause := recover(); cause != nil {
 		c.server.config.Logger.LogAttrs(c.ctx, slog.LevelError, "panic in a Redis connection; closing it",
 			slog.String("cause", fmt.Sprintf("%v\n%s", cause, debug.Stack())))
 	}
+	c.endTurn()
 	c.logout()
 	c.cancel()
 	c.account.release(c.account.usedBytes())

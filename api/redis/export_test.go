@@ -1,6 +1,9 @@
 package redis
 
-import "testing"
+import (
+	"context"
+	"testing"
+)
 
 // HoldReportSlot takes an application's slot for commands such as INFO, until the test ends.
 func (s *Server) HoldReportSlot(t *testing.T, application string) {
@@ -9,4 +12,19 @@ func (s *Server) HoldReportSlot(t *testing.T, application string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(release)
+}
+
+// HoldParseSlots takes all slots for long pipelines that an application can get.
+func (s *Server) HoldParseSlots(application string) (release func()) {
+	done, cancel := context.WithCancel(context.Background())
+	cancel()
+	first, err := s.parseSlots.Acquire(done, application)
+	if err != nil {
+		return func() {}
+	}
+	rest := s.HoldParseSlots(application)
+	return func() {
+		first()
+		rest()
+	}
 }

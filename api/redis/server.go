@@ -31,6 +31,7 @@ type Server struct {
 	commands       commandTable
 	metrics        *metrics
 	connections    *connlimit.Limiter
+	parseSlots     *fairqueue.Semaphore
 	reportSlots    *fairqueue.Semaphore // one for each application; see buildsReport
 	shares         *connectionShares
 	budget         memoryBudget
@@ -73,6 +74,7 @@ func New(config Config, service Service) (*Server, error) {
 		MinAge: timeToAuthenticate,
 	})
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")
+	s.parseSlots = newParseSlots()
 	s.shares = newConnectionShares(s.config.MaxConnections)
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)

@@ -83,3 +83,31 @@ func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {
 	}
 	blog.play("-TOOLARGE …", "CONFIG GET "+strings.Repeat("* ", 1000))
 }
+
+func TestUnauthenticated_IsClosedAfterFewCommands(t *testing.T) {
+	t.Parallel()
+	w := start(t).dial()
+	w.send(strings.Repeat("a\n", 100))
+	for range 32 {
+		w.expect("-NOAUTH …")
+	}
+	w.expect(closed)
+}
+
+func TestPipeline_LongOneWaitsForItsApplicationsTurn(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	release := h.server.HoldParseSlots("shop")
+	long, short, blog := h.open(), h.open(), h.otherApplication().open()
+	pipeline := strings.Repeat("INCR n\r\n", 100)
+	long.send(pipeline)
+	blog.send(pipeline)
+	for range 100 {
+		blog.expect(":…")
+	}
+	short.play(":0", "EXISTS n")
+	release()
+	for range 100 {
+		long.expect(":…")
+	}
+}

@@ -48,6 +48,7 @@ func (b *subscriptionBatch) canAppend(r request) bool {
 }
 
 func (c *conn) flushSubscriptionBatch() {
+	c.endTurn()
 	run := c.subscribing
 	c.subscribing = subscriptionBatch{}
 	if run.requests > 0 && c.keyspace != nil {

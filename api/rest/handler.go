@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // Service is the part of the session service that the REST API exposes.
@@ -47,12 +48,13 @@ type Handler struct {
 	RedisTLS     bool
 	OperatorHost string
 
-	Stopping    context.Context                                   // ends event streams when the listeners close
-	Ready       func(local bool) error                            // Service.Ready, or an error while the node drains
-	Metrics     http.Handler                                      // serves /metrics; nil = another listener does
-	Index       *apiv1.ServiceIndex                               // the response to GET /; nil = redirect to the console
-	Document    []byte                                            // openapi.yaml
-	ForwardAuth func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
+	Stopping      context.Context                                   // ends event streams when the listeners close
+	Ready         func(local bool) error                            // Service.Ready, or an error while the node drains
+	Metrics       http.Handler                                      // serves /metrics; nil = another listener does
+	Index         *apiv1.ServiceIndex                               // the response to GET /; nil = redirect to the console
+	Document      []byte                                            // openapi.yaml
+	DocumentSlots *fairqueue.Semaphore                              // for sending Document, by subnet
+	ForwardAuth   func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
 }
 
 // Register adds all routes to e.

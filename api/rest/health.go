@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bytes"
+	"context"
 	"net/http"
 
 	"github.com/labstack/echo/v4"
@@ -9,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -59,6 +61,14 @@ func (r *bufferedResponse) Header() http.Header         { return r.header }
 func (r *bufferedResponse) WriteHeader(status int)      { r.status = status }
 func (r *bufferedResponse) Write(b []byte) (int, error) { return r.body.Write(b) }
 
+// openAPI needs a slot, because any client can ask for the large document with a few bytes.
 func (h *Handler) openAPI(c echo.Context) error {
+	ctx, cancel := context.WithTimeout(c.Request().Context(), h.ReadTimeout)
+	defer cancel()
+	release, err := h.DocumentSlots.Acquire(ctx, clientnet.Subnet(h.Addresses.ClientAddr(c.Request())).String())
+	if err != nil {
+		return err
+	}
+	defer release()
 	return httpx.WriteBlob(c, http.StatusOK, "application/yaml", h.Document)
 }

@@ -26,9 +26,10 @@ const checkCost = time.Millisecond
 //  2. Among the others, subnets without a recent check alternate with all remaining subnets. A flood from many subnets
 //     therefore cannot lock out a user from a new one.
 //  3. Within each class, subnets (IPv4 /24, IPv6 /48) take turns, as do the networks within a subnet (IPv4 address,
-//     IPv6 /64), and the users within a network.
-//  4. A caller that cannot expect its turn in time is rejected at once. When the queue is full, a new caller evicts a
-//     random waiter of the largest group.
+//     IPv6 /64), and the users within a network. A user can make many networks known, so from the third on,
+//     one user's checks share a single turn.
+//  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
+//     a new caller evicts a random waiter of the largest group.
 //
 // Only one check per user and subnet runs at a time: a pending attempt is not known to be wrong, so it must not use up
 // the login throttle's allowance. PasswordCheckQueue is safe for concurrent use.
@@ -43,7 +44,8 @@ type PasswordCheckQueue struct {
 	maxWaiting int
 	waiting    fairqueue.Queue[any, *waiter]
 	busy       map[userAndSubnet]struct{} // with a running check
-	recent     recentLoginSubnets         // subnets of recently served unknown callers
+	pending    map[string]int             // waiting and running checks, by user
+	recent     recentLoginSubnets         // subnets of recently served or rejected unknown callers
 }
 
 // Caller identifies the client of a password check.
@@ -90,7 +92,7 @@ func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 	return &PasswordCheckQueue{
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
-		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]struct{}{},
+		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]struct{}{}, pending: map[string]int{},
 	}
 }
 
@@ -132,21 +134,54 @@ func (q *PasswordCheckQueue) WaiterCount() int {
 func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.pending[w.user]++
 	if q.canRunLocked(w) {
 		q.admitLocked(w)
 		return
 	}
-	path := []any{w.known, !w.known && q.recent.has(w.subnet), w.subnet, w.network, w.user}
-	if !q.waiting.Admits(ctx, path, checkCost) {
-		w.admitted <- false
+	path := q.pathLocked(w)
+	// Known callers get more than the equal share that the queue's estimate assumes, and only the count limits them.
+	if !w.known && !q.waiting.Admits(ctx, path, checkCost) {
+		q.rejectLocked(w)
 		return
 	}
 	if q.waiting.Len() >= q.maxWaiting {
 		evicted := q.waiting.Victim(path, checkCost, q.random)
 		q.waiting.Remove(evicted)
-		evicted.Value.admitted <- false
+		q.rejectLocked(evicted.Value)
 	}
 	w.item = q.waiting.Push(path, checkCost, w)
+}
+
+// repeatedNames takes the place of a subnet in the paths of users who have many pending checks.
+type repeatedNames struct{}
+
+// maxSharesPerUser is how many pending checks of one user count towards their subnets.
+const maxSharesPerUser = 2
+
+func (q *PasswordCheckQueue) pathLocked(w *waiter) []any {
+	recent := !w.known && q.recent.has(w.subnet)
+	if w.known && q.pending[w.user] > maxSharesPerUser {
+		return []any{w.known, recent, repeatedNames{}, w.user, w.subnet}
+	}
+	return []any{w.known, recent, w.subnet, w.network, w.user}
+}
+
+// rejectLocked also ends the priority of a new subnet. Otherwise a flood that is mostly rejected would keep it.
+func (q *PasswordCheckQueue) rejectLocked(w *waiter) {
+	if !w.known {
+		q.recent.add(w.subnet)
+	}
+	q.forgetLocked(w)
+	w.admitted <- false
+}
+
+// forgetLocked ends a pending check.
+func (q *PasswordCheckQueue) forgetLocked(w *waiter) {
+	q.pending[w.user]--
+	if q.pending[w.user] == 0 {
+		delete(q.pending, w.user)
+	}
 }
 
 func (q *PasswordCheckQueue) canRunLocked(w *waiter) bool {
@@ -168,7 +203,11 @@ func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 func (q *PasswordCheckQueue) dequeue(w *waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return w.item != nil && q.waiting.Remove(w.item)
+	if w.item == nil || !q.waiting.Remove(w.item) {
+		return false
+	}
+	q.forgetLocked(w)
+	return true
 }
 
 // release frees w's slot and admits the next waiters.
@@ -180,6 +219,7 @@ func (q *PasswordCheckQueue) release(w *waiter) {
 		q.unknown--
 	}
 	delete(q.busy, w.userAndSubnet)
+	q.forgetLocked(w)
 	for next := q.nextRunnableLocked(); next != nil; next = q.nextRunnableLocked() {
 		q.waiting.Serve(next)
 		q.admitLocked(next.Value)

@@ -359,3 +359,74 @@ func TestCheckQueue_Busy(t *testing.T) {
 		t.Error("the check goes on after its end")
 	}
 }
+
+// flood keeps one check pending from each of 200 subnets, and returns after the given time.
+func flood(ctx context.Context, queue *auth.PasswordCheckQueue, caller func(n int) auth.Caller, d time.Duration) {
+	for i := range 200 {
+		go func() {
+			c := caller(i)
+			c.Address = netip.AddrFrom4([4]byte{10, 0, byte(i), 1})
+			for ctx.Err() == nil {
+				_ = check(ctx, queue, c)
+				time.Sleep(100 * time.Millisecond)
+			}
+		}()
+	}
+	time.Sleep(d)
+}
+
+// check takes 50 ms, and has a timeout of 5 s.
+func check(ctx context.Context, queue *auth.PasswordCheckQueue, c auth.Caller) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	done, err := queue.Acquire(ctx, c)
+	if err == nil {
+		time.Sleep(50 * time.Millisecond)
+		done()
+	}
+	return err
+}
+
+func TestCheckQueue_FloodsFromManySubnetsSpareOthers(t *testing.T) {
+	t.Parallel()
+	for name, known := range map[string]bool{"one user at known networks": true, "a stranger": false} {
+		synctest.Test(t, func(t *testing.T) {
+			queue := auth.NewPasswordCheckQueue(1, 64)
+			ctx, stop := context.WithCancel(t.Context())
+			flood(ctx, queue, func(int) auth.Caller { return auth.Caller{User: "mal", Known: known} }, 7*time.Second)
+			for i := range 20 {
+				other := auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: "ann", Known: known}
+				if err := check(t.Context(), queue, other); err != nil {
+					t.Errorf("%s: login %d of another user: %v", name, i, err)
+				}
+			}
+			stop()
+			time.Sleep(time.Second)
+		})
+	}
+}
+
+func TestHasher_UnknownNetworksLeaveOneSlot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cheap := auth.Argon2Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
+		h, err := auth.NewHasher(auth.HasherConfig{Params: cheap, Concurrent: 3})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var running atomic.Int64
+		finish := make(chan struct{})
+		defer close(finish)
+		h.BeforeHash(func() {
+			running.Add(1)
+			<-finish
+		})
+		for i, want := range []int64{1, 2, 2, 2, 3} {
+			go h.Hash(auth.WithCaller(t.Context(), auth.Caller{Known: i == 4}), "password")
+			synctest.Wait()
+			if running.Load() != want {
+				t.Errorf("after caller %d, %d hashes run, want %d", i, running.Load(), want)
+			}
+		}
+	})
+}

@@ -26,3 +26,12 @@ func DefaultDirectoryConfig(k DirectoryKind) DirectoryConfig {
 	}
 	return c
 }
+
+// BeforeHash makes h call f before each hash.
+func (h *Hasher) BeforeHash(f func()) {
+	derive := h.derive
+	h.derive = func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte {
+		f()
+		return derive(password, salt, iterations, memoryKiB, parallelism, bytes)
+	}
+}

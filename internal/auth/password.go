@@ -44,7 +44,7 @@ const (
 // HasherConfig configures a Hasher. A zero field selects its default.
 type HasherConfig struct {
 	Params     Argon2Params
-	Concurrent int       // concurrent hashes; default DefaultConcurrentHashes
+	Concurrent int       // concurrent hashes; default: the number of CPUs
 	Waiting    int       // waiting callers; further ones are rejected; default 256
 	Random     io.Reader // default crypto/rand.Reader
 }
@@ -52,12 +52,13 @@ type HasherConfig struct {
 // Hasher computes and verifies password hashes with bounded concurrency, so that a flood of logins cannot exhaust
 // memory or CPUs. It is safe for concurrent use.
 type Hasher struct {
-	params     Argon2Params
-	random     io.Reader
-	slots      chan struct{}
-	waiting    atomic.Int64
-	maxWaiting int64
-	decoy      string
+	params       Argon2Params
+	random       io.Reader
+	slots        chan struct{}
+	unknownSlots chan struct{} // taken before slots; see WithCaller
+	waiting      atomic.Int64
+	maxWaiting   int64
+	decoy        string
 	// argon2.IDKey
 	derive func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte
 }
@@ -83,7 +84,7 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		)
 	}
 	if c.Concurrent <= 0 {
-		c.Concurrent = DefaultConcurrentHashes()
+		c.Concurrent = runtime.GOMAXPROCS(0)
 	}
 	if c.Waiting <= 0 {
 		c.Waiting = 256
@@ -92,20 +93,17 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		c.Random = rand.Reader
 	}
 	h := &Hasher{
-		params:     c.Params,
-		random:     c.Random,
-		slots:      make(chan struct{}, c.Concurrent),
-		maxWaiting: int64(c.Waiting),
-		derive:     argon2.IDKey,
+		params:       c.Params,
+		random:       c.Random,
+		slots:        make(chan struct{}, c.Concurrent),
+		unknownSlots: make(chan struct{}, max(1, c.Concurrent-1)),
+		maxWaiting:   int64(c.Waiting),
+		derive:       argon2.IDKey,
 	}
 	var err error
 	h.decoy, err = h.Hash(context.Background(), "")
 	return h, err
 }
-
-// DefaultConcurrentHashes returns the number of processors less one, at least 1. Anybody can keep the hashes busy with
-// wrong passwords, so one processor stays free for checks and the log.
-func DefaultConcurrentHashes() int { return max(1, runtime.GOMAXPROCS(0)-1) }
 
 // MaxConcurrency returns the maximum number of concurrent hashes.
 func (h *Hasher) MaxConcurrency() int { return cap(h.slots) }
@@ -193,7 +191,23 @@ func (h *Hasher) timingEqualizationCost(p Argon2Params) Argon2Params {
 	return rest
 }
 
+type callerKey struct{}
+
+// WithCaller tells a Hasher for whom it computes. Callers from unknown networks get all its slots but one: anybody can
+// keep those busy with wrong passwords, and a processor must stay free for checks, the log and known users.
+func WithCaller(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
 func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Argon2Params) ([]byte, error) {
+	if caller, ok := ctx.Value(callerKey{}).(Caller); ok && !caller.Known {
+		select { // the PasswordCheckQueue bounds these waiters
+		case h.unknownSlots <- struct{}{}:
+			defer func() { <-h.unknownSlots }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 	if h.waiting.Add(1) > h.maxWaiting {
 		h.waiting.Add(-1)
 		return nil, &session.Error{

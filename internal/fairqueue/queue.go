@@ -90,10 +90,10 @@ const maxWaitDivisor = 4
 
 // Admits reports whether a new request at path can expect its turn within a quarter of the time until ctx's deadline.
 // The estimate rests on the rate at which the queue was served since it was last empty. Without a deadline or a
-// measured rate, the request is admitted.
+// measured rate, the request is admitted. So is the only request of a group, which has not caused the backlog.
 func (q *Queue[K, T]) Admits(ctx context.Context, path []K, cost time.Duration) bool {
 	deadline, limited := ctx.Deadline()
-	if !limited || q.count == 0 {
+	if !limited || q.root.byKey[path[0]] == nil {
 		return true
 	}
 	return q.rate.timeFor(q.root.costAhead(path, cost)-cost) <= time.Until(deadline)/maxWaitDivisor

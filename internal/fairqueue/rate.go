@@ -3,9 +3,9 @@ package fairqueue
 import "time"
 
 const (
-	// minObservation is how long a queue must be backlogged before its rate counts. A shorter backlog is a burst. The
-	// value is the default interval of CoDel (RFC 8289).
-	minObservation = 100 * time.Millisecond
+	// minObservation is how long a queue must be backlogged before its rate counts. A shorter backlog is a burst. While
+	// a burst arrives, reading it takes the processors, so its first 100 ms show a fraction of the true rate.
+	minObservation = 500 * time.Millisecond
 	// maxObservation is the time after which earlier observations lose half of their weight.
 	maxObservation = time.Second
 )

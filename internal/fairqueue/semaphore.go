@@ -3,6 +3,7 @@ package fairqueue
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,8 @@ const slotCost = time.Millisecond
 
 // Semaphore limits concurrent work, and shares its slots between flows. Its methods are safe for concurrent use.
 type Semaphore struct {
-	work string
+	work    string
+	perFlow int
 
 	mu      sync.Mutex
 	free    int
@@ -32,7 +34,13 @@ type slotRequest struct {
 // NewSemaphore returns a Semaphore with the given number of slots, at least 1. One flow gets at most half of them,
 // rounded up. work is a plural noun for error messages, such as "scripts".
 func NewSemaphore(slots int, work string) *Semaphore {
-	return &Semaphore{work: work, free: max(1, slots), held: map[string]int{}}
+	return &Semaphore{work: work, perFlow: math.MaxInt, free: max(1, slots), held: map[string]int{}}
+}
+
+// NewFlowLimit returns a Semaphore that gives every flow the same number of slots, however many flows there are. It
+// suits work that can wait for a client, because no flow waits for another.
+func NewFlowLimit(slots int, work string) *Semaphore {
+	return &Semaphore{work: work, perFlow: slots, free: math.MaxInt, held: map[string]int{}}
 }
 
 // Acquire waits for a slot for a request of flow, such as an application's name. The caller must call release; further
@@ -97,7 +105,10 @@ func (s *Semaphore) await(ctx context.Context, request *Item[string, slotRequest
 	return grantedMeanwhile
 }
 
-func (s *Semaphore) mayRunLocked(flow string) bool { return MayTakeSlot(s.held[flow], s.free) }
+func (s *Semaphore) mayRunLocked(flow string) bool {
+	held := s.held[flow]
+	return held < s.perFlow && MayTakeSlot(held, s.free)
+}
 
 func (s *Semaphore) takeSlotLocked(flow string) {
 	s.free--

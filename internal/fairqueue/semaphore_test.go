@@ -117,3 +117,30 @@ func TestSemaphore_ConservesSlots(t *testing.T) {
 		}
 	}
 }
+
+// The first requests of a burst are slow, because reading the others takes the processors.
+func TestSemaphore_AdmitsBurstThatStartsSlowly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := fairqueue.NewSemaphore(1, "commands")
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		read := time.Now().Add(300 * time.Millisecond)
+		var callers sync.WaitGroup
+		for i := range 1000 {
+			callers.Go(func() {
+				release, err := s.Acquire(ctx, "shop")
+				if err != nil {
+					t.Errorf("request %d: %v", i, err)
+					return
+				}
+				defer release()
+				if time.Now().Before(read) {
+					time.Sleep(20 * time.Millisecond)
+				}
+			})
+			time.Sleep(300 * time.Microsecond)
+		}
+		callers.Wait()
+	})
+}

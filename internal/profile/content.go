@@ -22,8 +22,8 @@ type RedisKeyContent struct {
 
 // Budgets for decoding.
 const (
-	// SmallDecodeBytes is cheap enough for every request at once. It covers about 7,000 serialized values.
-	SmallDecodeBytes = 512 << 10
+	// SmallDecodeBytes is cheap enough for every request at once. It covers about 900 serialized values.
+	SmallDecodeBytes = 64 << 10
 	// MaxDecodeBytes is the most for one value. It covers about 450,000 serialized values.
 	MaxDecodeBytes = 32 << 20
 )

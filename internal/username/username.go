@@ -19,6 +19,9 @@ import (
 // Folding happens before the log, with pinned tables (fold_table.go), so that nodes built with different Go versions
 // agree. Unicode never changes the composition of assigned characters, so unassigned ones are rejected.
 func Fold(name string) (string, error) {
+	if bytes := len(strings.TrimSpace(name)); bytes > maxTypedBytes {
+		return "", errTooLong(bytes)
+	}
 	if !utf8.ValidString(name) {
 		return "", session.Invalid("user", "a user name must be valid UTF-8")
 	}
@@ -30,7 +33,7 @@ func Fold(name string) (string, error) {
 			return "", session.Invalid("user", "a user name must not contain %U, which this release does not know", r)
 		}
 	}
-	name = strings.TrimSpace(norm.NFKC.String(name))
+	name = strings.TrimSpace(norm.NFKC.String(strings.TrimSpace(name)))
 	switch {
 	case name == "":
 		return "", session.Invalid("user", "a user name is needed")
@@ -43,10 +46,17 @@ func Fold(name string) (string, error) {
 	// Normalize again: a lower-case letter may have a composed form that its capital lacks, such as J with caron.
 	folded := norm.NFKC.String(strings.Map(foldRune, name))
 	if len(folded) > session.MaxUserNameBytes {
-		return "", session.TooLarge("user", "a user name has at most %d bytes, this has %d", session.MaxUserNameBytes,
-			len(folded))
+		return "", errTooLong(len(folded))
 	}
 	return folded, nil
+}
+
+// maxTypedBytes limits a name before it is normalized, which can make it eleven times as long. No name shrinks to less
+// than a quarter.
+const maxTypedBytes = utf8.UTFMax * session.MaxUserNameBytes
+
+func errTooLong(bytes int) error {
+	return session.TooLarge("user", "a user name has at most %d bytes, this has %d", session.MaxUserNameBytes, bytes)
 }
 
 func foldRune(r rune) rune {

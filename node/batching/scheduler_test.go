@@ -36,20 +36,20 @@ type outcomes struct {
 	mu           sync.Mutex
 	byCode       map[session.Code]int // "" = success
 	slowest      time.Duration        // of the successes
-	rejectedLate int
+	rejectedLate int                  // after waiting, of those that arrived after the first second
 }
 
 // offer submits writes of 1 ms of work at an interval, each with a timeout of 5 s, and waits for all results.
 func offer(o *batching.CommandOutbox, flow string, interval, duration time.Duration) *outcomes {
 	out := &outcomes{byCode: map[session.Code]int{}}
 	var callers sync.WaitGroup
-	for range duration / interval {
+	for i := range duration / interval {
 		callers.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()
 			began := time.Now()
 			_, _, err := o.Submit(batching.WithWork(ctx, time.Millisecond), write(flow, 10))
-			out.add(err, time.Since(began))
+			out.add(err, time.Since(began), i*interval)
 		})
 		time.Sleep(interval)
 	}
@@ -57,7 +57,7 @@ func offer(o *batching.CommandOutbox, flow string, interval, duration time.Durat
 	return out
 }
 
-func (o *outcomes) add(err error, took time.Duration) {
+func (o *outcomes) add(err error, took, arrival time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err == nil {
@@ -66,7 +66,7 @@ func (o *outcomes) add(err error, took time.Duration) {
 		return
 	}
 	o.byCode[session.CodeOf(err)]++
-	if took > 0 {
+	if took > 0 && arrival > time.Second {
 		o.rejectedLate++
 	}
 }

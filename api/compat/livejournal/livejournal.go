@@ -5,9 +5,11 @@ package livejournal
 import (
 	"context"
 	"net/http"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,7 +57,7 @@ func (c Config) Validate() error {
 
 // New returns the protocol for a server to mount. c must be valid.
 func New(c Config, service Service) protocol.Protocol {
-	h := &handler{config: c, service: service}
+	h := &handler{config: c, service: service, parsers: fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "XML-RPC calls")}
 	flat := func(path string) protocol.Route {
 		// GET is routed too, and gets LiveJournal's error that no mode (operation) was specified.
 		return protocol.Route{
@@ -88,6 +90,7 @@ type Service interface {
 type handler struct {
 	config  Config
 	service Service
+	parsers *fairqueue.Semaphore // for XML, by subnet
 }
 
 // The protocol's authentication and session modes.

@@ -6,18 +6,38 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/compat/livejournal/xmlrpc"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 )
 
 const methodPrefix = "LJ.XMLRPC."
 
+// parseTimeout is the time within which a call must have been parsed, including its wait for a slot.
+const parseTimeout = 5 * time.Second
+
+// parseXMLRPC parses a call in a slot. It needs no key, and XML of the largest size takes milliseconds.
+func (h *handler) parseXMLRPC(ctx context.Context, in *protocol.Request) (call xmlrpc.MethodCall, err error) {
+	ctx, cancel := context.WithTimeout(ctx, parseTimeout)
+	defer cancel()
+	release, err := h.parsers.Acquire(ctx, clientnet.Subnet(in.Call.Address).String())
+	if err != nil {
+		return call, err
+	}
+	defer release()
+	if call, err = xmlrpc.Parse(in.Body, xmlrpc.ParseLimits{Values: MaxArguments}); err != nil {
+		return call, newValidationError(codeArguments, err.Error())
+	}
+	return call, nil
+}
+
 // serveXMLRPC handles one XML-RPC call.
 func (h *handler) serveXMLRPC(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
-	call, err := xmlrpc.Parse(in.Body, xmlrpc.ParseLimits{Values: MaxArguments})
+	call, err := h.parseXMLRPC(ctx, in)
 	if err != nil {
-		return protocol.Response{}, newValidationError(codeArguments, err.Error())
+		return protocol.Response{}, err
 	}
 	mode, known := strings.CutPrefix(call.Method, methodPrefix)
 	if !known || !slices.Contains(supportedRequestModes(), mode) {

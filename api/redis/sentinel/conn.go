@@ -21,11 +21,12 @@ const writeTimeout = 10 * time.Second
 
 // conn is a client connection. One goroutine executes its commands, and another delivers its messages.
 type conn struct {
-	server  *Server
-	id      int64
-	raw     *connlimit.Conn
-	socket  net.Conn       // raw, or TLS over it
-	pending chan []message // for deliverMessages
+	server   *Server
+	id       int64
+	raw      *connlimit.Conn
+	socket   net.Conn       // raw, or TLS over it
+	pending  chan []message // for deliverMessages
+	commands int            // so far; used only by the goroutine that executes them
 
 	mu            sync.Mutex // held during a command or a delivery
 	out           resp.Writer
@@ -67,6 +68,25 @@ func (c *conn) serve() {
 			return
 		}
 		open = c.handleFrame(f, errors.Join(err, f.Rejected))
+		c.paceKeylessClient()
+	}
+}
+
+// A client without a key may send keylessBurst commands at once, and then one every keylessInterval. Discovery needs
+// about five.
+const (
+	keylessBurst    = 32
+	keylessInterval = 50 * time.Millisecond
+)
+
+func (c *conn) paceKeylessClient() {
+	c.commands++
+	if c.authenticated || c.commands <= keylessBurst { // only this goroutine writes authenticated
+		return
+	}
+	select {
+	case <-time.After(keylessInterval):
+	case <-c.server.ctx.Done():
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
@@ -20,6 +21,8 @@ type Authorizer struct {
 	keys      *Keys
 	passwords *authn.Passwords
 	throttle  *authn.Throttle
+
+	userRequests *fairqueue.Semaphore
 }
 
 // Config holds the dependencies of an Authorizer. All fields are required.
@@ -34,7 +37,10 @@ type Config struct {
 
 // NewAuthorizer returns the Authorizer of a node.
 func NewAuthorizer(c Config) *Authorizer {
-	return &Authorizer{core: c.Core, fsm: c.FSM, log: c.Log, keys: c.Keys, passwords: c.Passwords, throttle: c.Throttle}
+	return &Authorizer{
+		core: c.Core, fsm: c.FSM, log: c.Log, keys: c.Keys, passwords: c.Passwords, throttle: c.Throttle,
+		userRequests: fairqueue.NewFlowLimit(maxUserRequests, "requests of this user"),
+	}
 }
 
 // Authenticate reads at the consistency of c and finds the caller's session.
@@ -63,6 +69,9 @@ func (a *Authorizer) Authenticate(ctx context.Context, c contract.Call) (*Princi
 		return nil, session.ErrUnauthenticated()
 	}
 	p.record = record
+	if err := a.takeRequestSlot(ctx, &p.record); err != nil {
+		return nil, err
+	}
 	p.superseded.caller = false // the key is valid, even if it looked superseded by this node's clock
 	return p, nil
 }

@@ -87,12 +87,12 @@ func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (Passwor
 			return PasswordResult{}, err
 		}
 	}
-	done, err := queue.Acquire(ctx,
-		auth.Caller{Address: c.Address, User: c.User, Known: pw.fsm.HasRecentLoginFrom(c.Address)})
+	caller := auth.Caller{Address: c.Address, User: c.User, Known: pw.fsm.HasRecentLoginFrom(c.Address)}
+	done, err := queue.Acquire(ctx, caller)
 	if err != nil {
 		return PasswordResult{}, contract.AsError("wait in password queue", err)
 	}
-	checked, err := pw.verifyCredentials(ctx, c)
+	checked, err := pw.verifyCredentials(auth.WithCaller(ctx, caller), c)
 	if err != nil {
 		done()
 		return PasswordResult{}, err

@@ -1,0 +1,33 @@
+package redis
+
+import (
+	"runtime"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+)
+
+// longPipeline is the number of pending replies from which a connection parses in turns.
+const longPipeline = 16
+
+// newParseSlots returns the semaphore for parsing long pipelines. One application gets all processors but one.
+//
+// Two bytes can be a command, so a full socket buffer is milliseconds of work. Without turns, thousands of connections
+// would do that work at once, and the goroutines of Raft and of all other clients would wait behind them.
+func newParseSlots() *fairqueue.Semaphore {
+	return fairqueue.NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), "pipelines")
+}
+
+// beginTurn waits for a slot if the connection is within a long pipeline. The wait rejects nothing: it only leaves the
+// commands unread. The connection must call endTurn before anything that can block.
+func (c *conn) beginTurn() {
+	if c.releaseTurn == nil && c.app != nil && len(c.batch.pending) >= longPipeline {
+		c.releaseTurn, _ = c.server.parseSlots.Acquire(c.server.ctx, c.app.name) // fails only at shutdown
+	}
+}
+
+func (c *conn) endTurn() {
+	if c.releaseTurn != nil {
+		c.releaseTurn()
+		c.releaseTurn = nil
+	}
+}

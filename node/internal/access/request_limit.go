@@ -1,0 +1,30 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// maxUserRequests limits the requests of one kind that an ordinary user has in progress at a node; further ones wait. A
+// list of sessions or a page takes milliseconds to render, so thousands at once would hold up the whole node.
+const maxUserRequests = 2
+
+// takeRequestSlot waits until an ordinary user's request may go on. Callers with other roles act for many users, and are
+// not limited. Errors: CodeOverloaded.
+func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRecord) error {
+	if slices.ContainsFunc(caller.Roles, func(r session.Role) bool { return r != session.RoleUser }) {
+		return nil
+	}
+	return contract.TakeRequestSlot(ctx, func(kind string) (func(), error) {
+		release, err := a.userRequests.Acquire(ctx, kind+" "+cmp.Or(caller.User, caller.ID.String()))
+		if err != nil {
+			a.core.CountShed(fsm.KeyOwner{Name: caller.User})
+		}
+		return release, err
+	})
+}
