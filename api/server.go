@@ -36,6 +36,7 @@ type Server struct {
 	draining     atomic.Bool
 	stopping     context.Context    // canceled when the listeners close
 	connections  *connlimit.Limiter // of the public listeners
+	http2        *http2Quota
 	proxyWarning untrustedProxyWarning
 	handshakes   handshake.Monitor
 
@@ -62,6 +63,10 @@ func New(config Config, service rest.Service) (*Server, error) {
 	var err error
 	if s.tls, err = config.loadTLS(); err != nil {
 		return nil, err
+	}
+	s.http2 = newHTTP2Quota(s.config, s.addresses.IsTrustedProxy)
+	if s.tls != nil {
+		s.http2.enforceIn(s.tls)
 	}
 	if s.requestIDs, err = newRequestIDGenerator(); err != nil {
 		return nil, err

@@ -276,3 +276,32 @@ func TestConfig_Validate(t *testing.T) {
 		}
 	}
 }
+
+func TestHTTP2_ConnectionsBeyondQuotaGetHTTP1(t *testing.T) {
+	t.Parallel()
+	certificate, key, pool := testutil.LoopbackCert(t)
+	address := serve(t, newFixture(t, longTimeouts, func(c *api.Config) {
+		c.TLSCertFile, c.TLSKeyFile = certificate, key
+		c.MaxConnections, c.MaxConnectionsPerNetwork, c.MaxStreams = 32, 32, 32
+	}))
+	dial := func() *tls.Conn {
+		conn, err := tls.Dial("tcp", address, &tls.Config{RootCAs: pool, NextProtos: []string{"h2", "http/1.1"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		return conn
+	}
+	first, second := dial(), dial()
+	if a, b := first.ConnectionState(), second.ConnectionState(); a.NegotiatedProtocol != "h2" ||
+		b.NegotiatedProtocol != "http/1.1" {
+		t.Errorf("got %q and %q, want h2 and http/1.1", a.NegotiatedProtocol, b.NegotiatedProtocol)
+	}
+	wantResponse(t, second)
+	_ = first.Close()
+	testutil.Eventually(t, "HTTP/2 for a new connection", func() bool {
+		conn := dial()
+		defer conn.Close()
+		return conn.ConnectionState().NegotiatedProtocol == "h2"
+	})
+}

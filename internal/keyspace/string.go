@@ -3,6 +3,7 @@ package keyspace
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // maxStringBytes is the default of proto-max-bulk-len in Redis. The Tx enforces its own, lower limit.
@@ -255,7 +256,8 @@ func getrange(tx Tx, args []string) (Reply, error) {
 	}
 	s, err := loadKey[String](tx, args[0])
 	part := r.resolveInString(len(s.value))
-	return Bulk(string(s.value[part.start:part.end])), err
+	// An unsent reply is charged its own size, so it must not keep the whole value.
+	return Bulk(strings.Clone(string(s.value[part.start:part.end]))), err
 }
 
 func appendString(s keyWithValue[String], args []string) (Reply, error) {

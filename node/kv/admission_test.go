@@ -2,10 +2,13 @@ package kv_test
 
 import (
 	"context"
+	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/node/kv"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -50,5 +53,43 @@ func TestScript_TransactionStopsAtDeadline(t *testing.T) {
 	load := contract.Transaction{Commands: []contract.Command{{Name: "script", Args: []string{"load", "return 1"}}}}
 	if got := conn.Exec(ended, []contract.Transaction{load})[0]; session.CodeOf(got.Err) != session.CodeOverloaded {
 		t.Errorf("got %v and %v, want overloaded", got.Replies, got.Err)
+	}
+}
+
+// The memory of unsent replies is limited by their size. It is not parallel, because it measures the heap.
+func TestReplies_DoNotRetainLargeValues(t *testing.T) {
+	const valueBytes, reads = 1 << 20, 30
+	s := nodetest.New(t, nodetest.Options{})
+	created, err := s.CreateApplication(t.Context(), operator,
+		session.Application{Name: "shop", SessionPatterns: []string{"s:{id}"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	exec := func(command ...string) keyspace.Reply {
+		reply, err := nodetest.Exec(s, created.Key, command[0], command[1:]...)
+		if err != nil || reply.Kind == keyspace.KindError {
+			t.Fatalf("%s: %v, %v", command[0], reply, err)
+		}
+		return reply
+	}
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	large := strings.Repeat("x", valueBytes)
+	exec("set", "s:string", large)
+	exec("hset", "s:hash", "small", "value", "large", large)
+	for _, read := range [][]string{{"getrange", "s:string", "0", "9"}, {"hget", "s:hash", "small"}, {"hkeys", "s:hash"}} {
+		before := heap()
+		var replies []keyspace.Reply
+		for range reads {
+			replies = append(replies, exec(read...))
+		}
+		if grown := heap() - before; grown > reads*valueBytes/4 {
+			t.Errorf("%d replies of %s keep %d bytes", len(replies), read[0], grown)
+		}
+		runtime.KeepAlive(replies)
 	}
 }

@@ -26,6 +26,7 @@ type overlay struct {
 	now           int64 // Unix milliseconds
 	maxValueBytes int
 	maxWork       keyspace.Work // of each transaction
+	decodedBytes  int           // of the session values that it has loaded
 	lock          *ReadLock     // nil = the caller holds the lock throughout
 
 	keys    []*txKey         // in the order of their first access

@@ -72,6 +72,7 @@ func (o *overlay) decodeSession(s Session) keyspace.Value {
 		return keyspace.String("")
 	}
 	blob := s.Value.Decode()
+	o.decodedBytes += bytes
 	if o.Charge(keyspace.BuildCost(t, countElements(blob), 0)) != nil {
 		return keyspace.String("")
 	}

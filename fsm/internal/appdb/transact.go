@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -105,7 +106,25 @@ func (o *overlay) run() (out Outcome) {
 	}
 	out.HiddenPattern = o.hiddenPattern
 	out.Loaded = o.loadedSessions()
+	o.detachFromLargeSessions(out.Replies)
 	return out
+}
+
+// detachFromLargeSessions copies replies that are a small part of the sessions that were decoded for them. An unsent
+// reply is charged its own size, so it must not keep those copies in memory.
+func (o *overlay) detachFromLargeSessions(replies []keyspace.Reply) {
+	const negligibleBytes = 8 << 10
+	if o.decodedBytes > negligibleBytes && o.decodedBytes > 2*keyspace.Array(replies...).Size() {
+		cloneStrings(replies)
+	}
+}
+
+func cloneStrings(replies []keyspace.Reply) {
+	for i := range replies {
+		replies[i].Str = strings.Clone(replies[i].Str)
+		replies[i].Elems = slices.Clone(replies[i].Elems) // constant replies share theirs
+		cloneStrings(replies[i].Elems)
+	}
 }
 
 // maxLoaded bounds Outcome.Loaded. A request that reads more sessions than this is assumed to be listing them.
