@@ -42,8 +42,9 @@ type conn struct {
 	app          *sharedApplicationState // nil before AUTH
 	credentials  credentials
 	failedLogins int
-	keyless      int // commands since the connection was last authenticated
+	keyless      keylessInput
 
+	parsed      int    // commands since the last read
 	releaseTurn func() // nil outside a turn; see beginTurn
 	batch       pipelineBatch
 	multi       *multiState // nil outside MULTI
@@ -78,7 +79,6 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 func (c *conn) serve() {
 	defer c.close()
 	for c.canSendReplies() {
-		c.beginTurn()
 		f, err := c.in.Next()
 		if err != nil {
 			if _, malformed := errors.AsType[resp.ProtocolError](err); malformed {
@@ -90,6 +90,7 @@ func (c *conn) serve() {
 		c.commandBy = time.Time{}
 		c.dispatch(f)
 		c.countKeylessCommand()
+		c.noteCommand()
 	}
 	c.flush()
 	if c.keyspace != nil {
@@ -98,16 +99,22 @@ func (c *conn) serve() {
 	}
 }
 
-// maxKeylessCommands limits the commands before AUTH. Each costs a parse and a reply, and can have two bytes.
-const maxKeylessCommands = 32
+// The limits before AUTH. A command costs a parse and a reply, and can have two bytes. An empty line costs a parse.
+const (
+	maxKeylessCommands = 32
+	maxKeylessBytes    = 16 << 10
+)
+
+// keylessInput is what a connection has received since its last command with a key.
+type keylessInput struct{ commands, bytes int }
 
 func (c *conn) countKeylessCommand() {
 	if c.keyspace != nil {
-		c.keyless = 0
+		c.keyless = keylessInput{}
 		return
 	}
-	c.keyless++
-	if c.keyless >= maxKeylessCommands {
+	c.keyless.commands++
+	if c.keyless.commands >= maxKeylessCommands {
 		c.executeBatch()
 		c.closing = true
 	}
@@ -150,8 +157,19 @@ func (c *conn) flush() {
 	c.out.Flush()
 }
 
-// Read implements io.Reader for the RESP parser. It replies to all complete commands before it waits for more input.
+// Read implements io.Reader for the RESP parser.
 func (c *conn) Read(p []byte) (int, error) {
+	if c.keyspace == nil && c.keyless.bytes >= maxKeylessBytes {
+		return 0, net.ErrClosed
+	}
+	n, err := c.flushAndRead(p)
+	c.keyless.bytes += n
+	c.noteRead(n)
+	return n, err
+}
+
+// flushAndRead replies to all complete commands before it waits for more input.
+func (c *conn) flushAndRead(p []byte) (int, error) {
 	if n := c.transport.consumeReadAheadBuffer(p); n > 0 {
 		return n, nil
 	}

@@ -86,7 +86,11 @@ func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {
 
 func TestUnauthenticated_IsClosedAfterFewCommands(t *testing.T) {
 	t.Parallel()
-	w := start(t).dial()
+	h := start(t, func(c *redis.Config) { c.LoginTimeout = time.Hour })
+	blank := h.dial()
+	blank.send(strings.Repeat("\n", 16<<10))
+	blank.expect(closed)
+	w := h.dial()
 	w.send(strings.Repeat("a\n", 100))
 	for range 32 {
 		w.expect("-NOAUTH …")

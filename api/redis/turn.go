@@ -3,10 +3,11 @@ package redis
 import (
 	"runtime"
 
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// longPipeline is the number of pending replies from which a connection parses in turns.
+// longPipeline is the number of commands in one read from which a connection parses in turns.
 const longPipeline = 16
 
 // newParseSlots returns the semaphore for parsing long pipelines. One application gets all processors but one.
@@ -17,10 +18,27 @@ func newParseSlots() *fairqueue.Semaphore {
 	return fairqueue.NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), "pipelines")
 }
 
-// beginTurn waits for a slot if the connection is within a long pipeline. The wait rejects nothing: it only leaves the
-// commands unread. The connection must call endTurn before anything that can block.
+// noteRead takes a turn for a well-filled buffer, which may hold nothing but empty lines. Larger reads go straight into
+// a value, and need no parsing.
+func (c *conn) noteRead(bytes int) {
+	c.parsed = 0
+	if bytes > resp.BufferSize/2 && bytes <= resp.BufferSize {
+		c.beginTurn()
+	}
+}
+
+// noteCommand takes a turn for the rest of a long pipeline.
+func (c *conn) noteCommand() {
+	c.parsed++
+	if c.parsed >= longPipeline {
+		c.beginTurn()
+	}
+}
+
+// beginTurn waits for a slot. The wait rejects nothing: it only leaves the commands unread. The connection must call
+// endTurn before anything that can block.
 func (c *conn) beginTurn() {
-	if c.releaseTurn == nil && c.app != nil && len(c.batch.pending) >= longPipeline {
+	if c.releaseTurn == nil && c.app != nil {
 		c.releaseTurn, _ = c.server.parseSlots.Acquire(c.server.ctx, c.app.name) // fails only at shutdown
 	}
 }
