@@ -53,7 +53,8 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		MaxBodyBytes:  c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,
 		ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
-		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve, Document: document, DocumentSlots: fairqueue.NewSemaphore(2, "downloads"),
+		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve,
+		Document: document, DocumentSlots: fairqueue.NewSemaphore(2, "downloads"),
 	}
 	if !c.AdminListener || kind != publicListener {
 		h.rest.Metrics = s.metrics.scrape

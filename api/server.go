@@ -138,7 +138,9 @@ func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer,
 // ServeAdmin is Serve for the console and the whole REST API. It requires Config.AdminListener. Its connections have a
 // separate limit, so that a flood at the public listener does not lock admins out.
 func (s *Server) ServeAdmin(l net.Listener) error {
-	limiter := connlimit.New(connlimit.Limits{Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes})
+	limiter := connlimit.New(connlimit.Limits{
+		Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes,
+	})
 	return s.serveTCP(s.adminServer, limiter, l)
 }
 

@@ -31,8 +31,8 @@ type Limits struct {
 	// Add waits meanwhile, and further connections stay in the listen backlog. 0 means no protection.
 	MinAge time.Duration
 	// IdleBytes bounds what connections have received without being in use, such as unfinished headers. While the sum
-	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than IdleBytes. 0 means
-	// no limit.
+	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than IdleBytes.
+	// 0 means no limit.
 	IdleBytes int64
 }
 

@@ -18,32 +18,33 @@ const errValueTooComplex keyspace.Error = keyspace.CodeTooLarge +
 // valueDecoder bounds the decoding of session values for one request. A few compressed bytes can stand for millions of
 // objects, so the size of a request says nothing about this cost. It is not safe for concurrent use.
 type valueDecoder struct {
-	ctx         context.Context // of the request
-	slots       *fairqueue.Semaphore
+	ctx         context.Context      // of the request
+	quickSlots  *fairqueue.Semaphore // within the allowance
+	largeSlots  *fairqueue.Semaphore // beyond it
 	application string
-	allowance   int // bytes that the request may still decode without a slot
+	allowance   int // bytes that the request may still decode in a quick slot
 }
 
 func (s *Service) newValueDecoder(ctx context.Context, application string) valueDecoder {
-	return valueDecoder{ctx: ctx, slots: s.decodeSlots, application: application, allowance: profile.SmallDecodeBytes}
+	return valueDecoder{
+		ctx: ctx, quickSlots: s.quickSlots, largeSlots: s.decodeSlots, application: application,
+		allowance: profile.SmallDecodeBytes,
+	}
 }
 
-// decode calls read with content, within the request's allowance. If that does not suffice, it waits for a slot and
-// calls read again, so that waiting requests hold no decoded objects. After an error, the caller must discard the
-// results of read. Errors: errValueTooComplex, CodeOverloaded.
+// decode calls read with content, within the request's allowance. If that does not suffice, it waits for a slot for
+// large values and calls read again, so that waiting requests hold no decoded objects. After an error, the caller must
+// discard the results of read. Errors: errValueTooComplex, CodeOverloaded.
 func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile.RedisKeyContent)) error {
-	budget := payload.NewBudget(d.ctx, d.allowance)
-	read(content.WithBudget(budget))
-	d.allowance = budget.Remaining()
-	if !budget.Exhausted() {
-		return nil
+	if complete, err := d.decodeWithinAllowance(content, read); complete || err != nil {
+		return err
 	}
-	release, err := d.slots.Acquire(d.ctx, d.application)
+	release, err := d.largeSlots.Acquire(d.ctx, d.application)
 	if err != nil {
 		return err
 	}
 	defer release()
-	budget = payload.NewBudget(d.ctx, profile.MaxDecodeBytes)
+	budget := payload.NewBudget(d.ctx, profile.MaxDecodeBytes)
 	done := make(chan struct{})
 	go func() { // a deeply nested value grows the stack, which a connection's goroutine would keep
 		defer close(done)
@@ -61,3 +62,17 @@ func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile
 
 // largeDecodes names the work of Service.decodeSlots in errors.
 const largeDecodes = "large session values"
+
+func (d *valueDecoder) decodeWithinAllowance(
+	content profile.RedisKeyContent, read func(profile.RedisKeyContent),
+) (complete bool, err error) {
+	release, err := d.quickSlots.Acquire(d.ctx, d.application)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	budget := payload.NewBudget(d.ctx, d.allowance)
+	read(content.WithBudget(budget))
+	d.allowance = budget.Remaining()
+	return !budget.Exhausted(), nil
+}

@@ -14,8 +14,8 @@ import (
 // list of sessions or a page takes milliseconds to render, so thousands at once would hold up the whole node.
 const maxUserRequests = 2
 
-// takeRequestSlot waits until an ordinary user's request may go on. Callers with other roles act for many users, and are
-// not limited. Errors: CodeOverloaded.
+// takeRequestSlot waits until an ordinary user's request may go on. Callers with other roles act for many users, and
+// are not limited. Errors: CodeOverloaded.
 func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRecord) error {
 	if slices.ContainsFunc(caller.Roles, func(r session.Role) bool { return r != session.RoleUser }) {
 		return nil
