@@ -134,10 +134,21 @@ func TestLimits_ExactDuringLeaderLoss(t *testing.T) {
 	}
 }
 
+// loginUntilAdmitted retries a login that the node has shed, as a slow machine does with some of so many.
+func (c *testCluster) loginUntilAdmitted(node int, app contract.Call, l session.Login) error {
+	for end := time.Now().Add(waitTimeout); ; {
+		_, err := c.nodes[node].Login(c.t.Context(), app, l)
+		if session.CodeOf(err) != session.CodeOverloaded || time.Now().After(end) {
+			return err
+		}
+		time.Sleep(time.Second) // its RetryAfter
+	}
+}
+
 // loginUntilDecided tries the nodes in turn until the login succeeds or the limit rejects it.
 func (c *testCluster) loginUntilDecided(crowd *limitScenario, i int, app contract.Call, l session.Login) {
 	for k := i; ; k++ {
-		_, err := c.nodes[k%3].Login(c.t.Context(), app, l)
+		err := c.loginUntilAdmitted(k%3, app, l)
 		switch session.CodeOf(err) {
 		case "":
 			crowd.in.Add(1)

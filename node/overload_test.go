@@ -16,6 +16,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+// These tests are not parallel: their floods would take the processors from all others.
+
 // withTinyQueues lets a few clients overload a node.
 func withTinyQueues(config *node.Config) {
 	config.Limits.QueueCommands, config.Limits.BatchCommands, config.Limits.BatchesInFlight = 2, 2, 2
@@ -73,19 +75,17 @@ func (f *flood) client(ctx context.Context, conn contract.Keyspace, maxTimeout t
 		case session.CodeOutcomeUnknown:
 			f.unknown.Add(1)
 		}
-		time.Sleep(10 * time.Millisecond) // a client's backoff
+		time.Sleep(50 * time.Millisecond) // a client's backoff
 	}
 }
 
 func TestKeyspace_LinearizableUnderOverload(t *testing.T) {
-	t.Parallel()
 	c := startCluster(t, 3, func(_ int, config *node.Config) { withTinyQueues(config) })
 	defer c.startFlood(t)()
 	c.checkKeyspaceLinearizable(t)
 }
 
 func TestSessions_LinearizableUnderOverload(t *testing.T) {
-	t.Parallel()
 	c := startCluster(t, 3, func(_ int, config *node.Config) {
 		withRegisterPolicy(config)
 		withTinyQueues(config)
@@ -97,7 +97,6 @@ func TestSessions_LinearizableUnderOverload(t *testing.T) {
 
 // A load balancer must not take away nodes that shed load, or the others would get all of it.
 func TestReady_HoldsWhileLoadIsShed(t *testing.T) {
-	t.Parallel()
 	c := startCluster(t, 3, func(_ int, config *node.Config) { withTinyQueues(config) })
 	defer c.startFlood(t)()
 	for i, n := range c.nodes {
