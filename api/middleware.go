@@ -170,7 +170,7 @@ func (rt *router) logAndCountRequest(c echo.Context, requestID string, code sess
 		slog.String("method", methodLabel(r.Method)),
 		slog.String("route", route),
 		slog.Int("status", status),
-		slog.Int64("duration_us", elapsed.Microseconds()),
+		slog.Float64("duration_ms", float64(elapsed.Microseconds())/1000),
 	)
 	if address := rt.addresses.ClientAddr(r); address.IsValid() {
 		attrs = append(attrs, slog.String("client_ip", address.String()))

@@ -34,10 +34,10 @@ func TestAccessLog(t *testing.T) {
 		t.Fatalf("%v: %s", err, h.log)
 	}
 	delete(line, "time")
-	if took, ok := line["duration_us"].(float64); !ok || took < 0 {
-		t.Errorf("got duration_us %v", line["duration_us"])
+	if took, ok := line["duration_ms"].(float64); !ok || took < 0 {
+		t.Errorf("got duration_ms %v", line["duration_ms"])
 	}
-	delete(line, "duration_us")
+	delete(line, "duration_ms")
 	want := map[string]any{
 		"level":      "INFO",
 		"msg":        "request",
