@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"runtime"
-
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -15,7 +13,7 @@ const longPipeline = 16
 // Two bytes can be a command, so a full socket buffer is milliseconds of work. Without turns, thousands of connections
 // would do that work at once, and the goroutines of Raft and of all other clients would wait behind them.
 func newParseSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), "pipelines")
+	return fairqueue.NewProcessorSemaphore("pipelines")
 }
 
 // noteRead takes a turn for a well-filled buffer, which may hold nothing but empty lines. Larger reads go straight into

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,12 @@ type slotRequest struct {
 // rounded up. work is a plural noun for error messages, such as "scripts".
 func NewSemaphore(slots int, work string) *Semaphore {
 	return &Semaphore{work: work, perFlow: math.MaxInt, free: max(1, slots), held: map[string]int{}}
+}
+
+// NewProcessorSemaphore returns a Semaphore for work that only computes. One flow gets all processors but one, and at
+// least one.
+func NewProcessorSemaphore(work string) *Semaphore {
+	return NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work)
 }
 
 // NewFlowLimit returns a Semaphore that gives every flow the same number of slots, however many flows there are. It

@@ -55,7 +55,7 @@ func (k *authenticatedApp) acquireSlot(
 // Without it, the application with the most connections would get the processors. Its requests would also hold the
 // state's read lock in their hundreds, and apply would wait for all of them each time that it takes the lock.
 func newQuickSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), "commands")
+	return fairqueue.NewProcessorSemaphore("commands")
 }
 
 // newExpensiveSlots returns the semaphore for expensive reads and dry runs. They get half of the processors, and one

@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/node/batching"
 )
 
 // deleteInBatches runs a deletion that was too large for one transaction in several, because session libraries clear
@@ -32,7 +33,7 @@ func isLargeDel(t contract.Transaction) bool {
 		return false
 	}
 	c := t.Commands[0]
-	return (c.Name == "del" || c.Name == "unlink") && len(c.Args) > keysPerDel
+	return batching.IsDeletion(c.Name) && len(c.Args) > keysPerDel
 }
 
 // delInBatches runs DEL or UNLINK in steps, each with its own timeout.
