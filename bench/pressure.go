@@ -140,8 +140,8 @@ func (o pressureOptions) measureCase(
 	if err = sleep(ctx, 2*o.period); err == nil {
 		row.Offered, row.Goodput, err = requests.ratesDuring(ctx, o.period)
 	}
+	stop() // first, or bystanders that a server starves would prolong the case
 	row.Bystanders = <-seen
-	stop()
 	work.Wait()
 	row.Sent, row.Unknown = requests.sent.Load(), requests.byOutcome[unknown].Load()
 	return errors.Join(err, memoryErr)
