@@ -2940,7 +2940,7 @@ components:
       properties:
         application: {type: string, x-go-type-skip-optional-pointer: true}
         user: {type: string, x-go-type-skip-optional-pointer: true}
-        count: {type: integer, format: uint64, description: Starts anew after five minutes without a rejection.}
+        count: {type: integer, format: uint64, description: Is reset after five minutes without a rejection.}
         last_at: {type: string, format: date-time}
     ClusterStatus:
       type: object

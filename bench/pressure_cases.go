@@ -173,7 +173,7 @@ func idleConnections(_ context.Context, p *target) (callerFactory, error) {
 }
 
 // httpCaller returns the nth caller of the REST API. It comes from a network of its own within 127.0.0.0/8, as
-// strangers do.
+// unauthenticated clients do.
 func httpCaller(p *target, nth int, request func(host string, n int) []byte) *caller {
 	host := p.apis[nth%len(p.apis)]
 	return &caller{

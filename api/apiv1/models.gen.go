@@ -1246,7 +1246,7 @@ type SessionsNode = string
 type ShedRequests struct {
 	Application string `json:"application,omitempty,omitzero"`
 
-	// Count Starts anew after five minutes without a rejection.
+	// Count Is reset after five minutes without a rejection.
 	Count  uint64    `json:"count"`
 	LastAt Timestamp `json:"last_at"`
 	User   string    `json:"user,omitempty,omitzero"`

@@ -276,8 +276,8 @@ func TestLogin_ForgedCodesLeaveConnectionsForOthers(t *testing.T) {
 	const flood, share = 100, 16
 	f := newFixture(t)
 	f.nodes = f.nodes[:1]
-	stranger := f.browser()
-	callback := site + sitePath + "?code=forged&state=" + stranger.start(sitePath, "").Get("state")
+	attacker := f.browser()
+	callback := site + sitePath + "?code=forged&state=" + attacker.start(sitePath, "").Get("state")
 	var held atomic.Int64
 	release := make(chan struct{})
 	f.provider.Change(func(b *idptest.Behaviour) {
@@ -294,7 +294,7 @@ func TestLogin_ForgedCodesLeaveConnectionsForOthers(t *testing.T) {
 	for range flood {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, callback, nil)
 		r.RemoteAddr = "203.0.113.9:1"
-		for name, value := range stranger.cookies {
+		for name, value := range attacker.cookies {
 			r.AddCookie(&http.Cookie{Name: name, Value: value})
 		}
 		requests.Go(func() { f.nodes[0].ServeHTTP(httptest.NewRecorder(), r) })

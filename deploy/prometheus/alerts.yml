@@ -123,7 +123,8 @@ groups:
       # Not increase(): the counters are replicated, so a restarted node counts old incidents again as it replays the log.
       - alert: HydrastoreApplicationErrors
         expr: |
-          max by (job, application, kind) (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded"})
+          max by (job, application, kind)
+            (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded"})
             > max by (job, application, kind) (max_over_time(hydrastore_application_incidents_total[5m] offset 15m))
         labels: {severity: warning}
         annotations:
@@ -134,8 +135,8 @@ groups:
         expr: sum by (job, application, user) (hydrastore_requests_shed_recent) > 0
         labels: {severity: warning}
         annotations:
-          summary: '{{ or $labels.application $labels.user "Traffic without a key" }} sends more than the cluster can do.'
-          description: Only its own requests are rejected. Find out why it sends so much, or give it a cluster of its own.
+          summary: '{{ or $labels.application $labels.user "Traffic without a key" }} exceeds its share of the cluster.'
+          description: Its requests are being shed. Find out why it sends so many, or give it a cluster of its own.
 
       - alert: HydrastorePasswordGuessing
         expr: |

@@ -60,7 +60,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hydrastore_session_limit_used{job="hydrastore", instance="node1"}', values: "0.95x30"}
-      - {series: 'hydrastore_redis_quota_exceeded_total{job="hydrastore", application="shop", quota="connections"}', values: "0+1x30"}
+      - series: 'hydrastore_redis_quota_exceeded_total{job="hydrastore", application="shop", quota="connections"}'
+        values: "0+1x30"
       - {series: 'hydrastore_clock_skew_seconds{job="hydrastore", instance="node1"}', values: "3x30"}
       - {series: 'hydrastore_raft_leader{job="hydrastore", instance="node1"}', values: "1x30"}
       - {series: 'hydrastore_data_disk_free_bytes{job="hydrastore", instance="node1"}', values: "2e9x30"}
@@ -138,7 +139,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hydrastore_requests_shed_recent{job="hydrastore"}', values: "0x9 stale _x9 0x10"}
-      - {series: 'hydrastore_requests_shed_recent{job="hydrastore", application="shop"}', values: "_x10 100+100x9 stale"}
+      - series: 'hydrastore_requests_shed_recent{job="hydrastore", application="shop"}'
+        values: "_x10 100+100x9 stale"
     promql_expr_test:
       - {expr: *firing, eval_time: 9m}
       - expr: *firing

@@ -389,7 +389,7 @@ func check(ctx context.Context, queue *auth.PasswordCheckQueue, c auth.Caller) e
 
 func TestCheckQueue_FloodsFromManySubnetsSpareOthers(t *testing.T) {
 	t.Parallel()
-	for name, known := range map[string]bool{"one user at known networks": true, "a stranger": false} {
+	for name, known := range map[string]bool{"one user at known networks": true, "unknown networks": false} {
 		synctest.Test(t, func(t *testing.T) {
 			queue := auth.NewPasswordCheckQueue(1, 64)
 			ctx, stop := context.WithCancel(t.Context())
