@@ -27,7 +27,7 @@ const password = "Orbit-4-cobalt-lantern"
 var notRunBlocks = map[string]int{
 	"README.md":           1, // the tests themselves
 	"docs/kubernetes.md":  1, // needs a registry
-	"docs/performance.md": 1, // a benchmark that needs an idle machine
+	"docs/performance.md": 3, // benchmarks that need an idle machine
 	"docs/sizing.md":      1, // a benchmark that needs several GiB of memory
 }
 
