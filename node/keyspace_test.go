@@ -1,12 +1,14 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -245,16 +247,7 @@ func TestKeyspace_LaggingNodeDecidesNothing(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	connect, leader := c.application(t), c.leader()
 	current, lagging := connect(leader), connect((leader+1)%3)
-	do := func(k contract.Keyspace, line string) int64 {
-		words := strings.Fields(strings.ReplaceAll(line, "KEY", "sess:0123456789abcdef"))
-		tx := contract.Transaction{Commands: []contract.Command{{Name: words[0], Args: words[1:]}}}
-		r := k.Clone().Exec(t.Context(), []contract.Transaction{tx})[0]
-		if r.Err != nil {
-			t.Errorf("%s: %v", line, r.Err)
-			return 0
-		}
-		return r.Replies[0].Int
-	}
+	do := func(k contract.Keyspace, line string) int64 { return execOnSession(t, k, line).Int }
 	writes := []string{"hset KEY1 user ann", "expire KEY2 3600", "hset KEY3 cart 1"}
 	for _, line := range []string{"hset KEY2 cart 1", writes[0], writes[1]} {
 		do(lagging, line)
@@ -275,4 +268,46 @@ func TestKeyspace_LaggingNodeDecidesNothing(t *testing.T) {
 	if ann, ttl := do(current, "exists KEY1"), do(current, "ttl KEY2"); ann != 0 || ttl <= 300 || len(bob.Items) != 1 {
 		t.Errorf("ann has %d sessions, bob %d (%v), and the TTL is %d; want 0, 1 and 3600", ann, len(bob.Items), err, ttl)
 	}
+}
+
+// The lagging node has just read the session, and on its state the write only renews it.
+func TestKeyspace_LaggingNodeLosesNoWriteAfterRead(t *testing.T) {
+	t.Parallel()
+	const save = `set KEY {"user":"ann","flash":0} ex 3600`
+	for name, test := range map[string]struct{ missed, write, check, want string }{
+		"value": {`set KEY {"user":"ann","flash":1} ex 3600`, save, "get KEY", `"flash":0`},
+		"TTL":   {"expire KEY 30", "expire KEY 3600", "ttl KEY", `^3[56]\d\d$`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, 3, nil)
+			connect, leader := c.application(t), c.leader()
+			current, lagging := connect(leader), connect((leader+1)%3)
+			execOnSession(t, lagging, save)
+			execOnSession(t, lagging, "get KEY")
+			c.isolate((leader + 1) % 3)
+			execOnSession(t, current, test.missed)
+			var request sync.WaitGroup
+			request.Go(func() { execOnSession(t, lagging, test.write) })
+			execOnSession(t, current, "incr n") // a round trip, during which the request starts
+			c.heal()
+			request.Wait()
+			reply := execOnSession(t, current, test.check)
+			if got := cmp.Or(reply.Str, fmt.Sprint(reply.Int)); !regexp.MustCompile(test.want).MatchString(got) {
+				t.Errorf("%s = %s, want a match of %s", test.check, got, test.want)
+			}
+		})
+	}
+}
+
+// execOnSession runs a command in which KEY stands for the name of a session key.
+func execOnSession(t *testing.T, k contract.Keyspace, line string) keyspace.Reply {
+	words := strings.Fields(strings.ReplaceAll(line, "KEY", "sess:0123456789abcdef"))
+	tx := contract.Transaction{Commands: []contract.Command{{Name: words[0], Args: words[1:]}}}
+	r := k.Clone().Exec(t.Context(), []contract.Transaction{tx})[0]
+	if r.Err != nil {
+		t.Errorf("%s: %v", line, r.Err)
+		return keyspace.Reply{}
+	}
+	return r.Replies[0]
 }

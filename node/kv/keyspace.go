@@ -111,16 +111,13 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction
 // runTransactions executes a non-empty prefix of transactions without scripts: locally as far as they change nothing,
 // then through the log.
 func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.Transaction) []fsm.TxOutcome {
-	outcomes, next, work := k.runUnconfirmed(ctx, batch)
+	outcomes, next, work := k.chooseFirstStep(ctx, batch[0])
 	if next == stepConfirm {
-		rest := batch[len(outcomes):]
 		nowMS, err := k.awaitLinearizableRead(ctx)
 		if err != nil {
-			return append(outcomes, failedOutcomes(err, len(rest))...)
+			return failedOutcomes(err, len(batch))
 		}
-		var more []fsm.TxOutcome
-		more, next, work = k.runLocally(ctx, rest, nowMS)
-		outcomes = append(outcomes, more...)
+		outcomes, next, work = k.runLocally(ctx, batch, nowMS)
 	}
 	if next == stepReturn {
 		return outcomes
@@ -144,37 +141,25 @@ const (
 	stepSubmit              // the log
 )
 
-// runUnconfirmed runs the leading pure touches that can rest on a recent read, and saves a write the read index. The
-// state may be stale: taking a transaction for a write, or not, costs time only. With stepSubmit, it returns the work
-// of the next transaction.
-func (k *authenticatedApp) runUnconfirmed(
-	ctx context.Context, batch []*fsmpb.Transaction,
-) (outcomes []fsm.TxOutcome, next step, nextWork keyspace.Work) {
-	s := k.service
+// chooseFirstStep saves a write the read index. The state may be stale, so it decides only what to wait for: a
+// transaction that seems to change nothing must run again on a confirmed state. With stepSubmit, it returns the work of
+// the transaction; with stepReturn, its rejection.
+func (k *authenticatedApp) chooseFirstStep(
+	ctx context.Context, tx *fsmpb.Transaction,
+) (outcomes []fsm.TxOutcome, next step, work keyspace.Work) {
+	if !fsm.MayWrite(tx) {
+		return nil, stepConfirm, 0
+	}
 	runner := dryRunner{app: k}
 	defer runner.releaseSlot()
-	var work keyspace.Work
-	for _, tx := range batch {
-		if !fsm.MayWrite(tx) {
-			return outcomes, stepConfirm, 0
-		}
-		hasOwnWrites := s.log.AppliedIndex() >= s.lastWrite.Load() // before the state is read
-		d := runner.run(ctx, tx, s.log.NowMS())
-		switch {
-		case session.CodeOf(d.Err) == session.CodeOverloaded:
-			return append(outcomes, d.Outcome), stepReturn, 0
-		case s.needsReplication(d):
-			return outcomes, stepSubmit, d.Work
-		case !hasOwnWrites || !isPureTouch(tx, d) || !s.recentReads.has(d.Touches[0].Seq, s.core.NowMS()):
-			return outcomes, stepConfirm, 0
-		case !s.queueTouches(d):
-			return outcomes, stepSubmit, d.Work
-		}
-		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
-			break
-		}
+	d := runner.run(ctx, tx, k.service.log.NowMS())
+	switch {
+	case session.CodeOf(d.Err) == session.CodeOverloaded:
+		return []fsm.TxOutcome{d.Outcome}, stepReturn, 0
+	case k.service.needsReplication(d):
+		return nil, stepSubmit, d.Work
 	}
-	return outcomes, stepReturn, 0
+	return nil, stepConfirm, 0
 }
 
 // runLocally runs transactions on a state that was confirmed at nowMS. If it stops at one that needs the log, it
@@ -194,7 +179,6 @@ func (k *authenticatedApp) runLocally(
 		if s.needsReplication(d) || !s.queueTouches(d) {
 			return outcomes, stepSubmit, d.Work
 		}
-		s.recentReads.add(d.Loaded, nowMS)
 		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
 			break
 		}
@@ -219,7 +203,6 @@ func (k *authenticatedApp) submitTransactions(
 	if err != nil {
 		return failedOutcomes(err, len(batch)), 0
 	}
-	s.noteWrite(index)
 	for _, out := range result.GetOutcomes() {
 		outcomes = append(outcomes, fsm.TxOutcomeFromProto(out))
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -45,8 +44,6 @@ type Service struct {
 	decodeSlots     *fairqueue.Semaphore
 	compiled        scriptCache
 	scriptClock     scriptClock
-	recentReads     recentReads
-	lastWrite       atomic.Uint64 // highest index of the transactions that this node has acknowledged
 }
 
 // New returns a Service that reads from m, and uses requests and l to access the replicated log.
