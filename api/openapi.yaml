@@ -2590,8 +2590,8 @@ components:
           type: string
           description: |
             `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
-            `overloaded`, `login_after_revoke` or `hidden_pattern`.
-        detail: {type: string, description: "A command's name, a session prefix or a key class; never a key or value."}
+            `overloaded` or `login_after_revoke`.
+        detail: {type: string, description: "A command's name or a key class; never a key or value."}
         count: {type: integer, format: int64}
         last_at: {type: string, format: date-time}
     ApplicationPage:

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -62,19 +63,29 @@ func firstID(tx *fsmpb.Transaction) session.ID {
 	return session.ID(binary.LittleEndian.AppendUint64(first, random.Uint64()))
 }
 
-// operation takes encoded keys.
+// operation marks the arguments that sessionKey has returned as session keys.
 func operation(name string, args ...string) *fsmpb.Operation {
 	op := &fsmpb.Operation{Name: name}
-	for _, arg := range args {
+	for i, arg := range args {
 		op.Args = append(op.Args, []byte(arg))
+		if strings.HasPrefix(arg, "sess:") {
+			op.SessionKeys = append(op.SessionKeys, uint32(i))
+		}
 	}
 	return op
 }
 
-func hashOf(n int) session.KeyHash { return keyOf(-10_000 - n) }
+// sessionKey is the name of an application's nth session.
+func sessionKey(n int) string { return fmt.Sprint("sess:", n) }
 
-// sessionKey is the encoded key of an application's nth session.
-func sessionKey(n int) string { return fsm.EncodeSessionKey(hashOf(n), "sess:") }
+func hashOf(n int) session.KeyHash { return hashOfName(sessionKey(n), 0) }
+
+// hashOfName returns the hash that indexes a key of an application whose salt is zero.
+func hashOfName(name string, db uint32) session.KeyHash {
+	hash := sha256.Sum256(append(make([]byte, 32), name...))
+	hash[31] ^= byte(db)
+	return hash
+}
 
 // setText saves a session as most libraries do.
 func setText(n int, text, user string) *fsmpb.Operation {

@@ -108,8 +108,9 @@ func (s *modelSession) asMoved(retired []*fsmpb.RetiredKey) *fsmpb.StoredSession
 		out.Attributes = append(out.Attributes, &fsmpb.Attribute{Name: name, Value: []byte(s.attributes[name])})
 	}
 	if v := s.value; v != nil {
+		out.KeyHash = nil
 		out.Value = &fsmpb.StoredValue{
-			Application: v.of.name, Database: v.database, Prefix: v.prefix,
+			Application: v.of.name, Database: v.database, Name: []byte(v.name),
 			Value: append([]byte{byte(keyspace.TypeString)}, v.text...),
 		}
 	}

@@ -61,12 +61,12 @@ func goldenMigration() []goldenStep {
 		Claims:  &fsmpb.Claims{Email: "zoe@example.org", Groups: []string{"hr"}, ExpiryMs: start},
 	}
 	ofShop := &fsmpb.StoredSession{
-		KeyHash: bytesOf(hashOf(1)), Id: bytesOf(idOf(5)), User: "members/42", Policy: "web", Number: 3,
+		Id: bytesOf(idOf(5)), User: "members/42", Policy: "web", Number: 3,
 		CreatedMs: start - 1000, LastUseMs: start - 1000, LastActivityMs: start - 1000, AuthMs: start - 1000,
 		IdleMs: ptr(int64(600_000)), WindowMs: 18_750, Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, AttributesVersion: 430,
 		Value: &fsmpb.StoredValue{
-			Application: "shop", Database: 3, Prefix: "sess:", Value: []byte("\x02\x04user\x0242"),
+			Application: "shop", Database: 3, Name: []byte(sessionKey(1)), Value: []byte("\x02\x04user\x0242"),
 		},
 	}
 	ofProvider := &fsmpb.StoredSession{

@@ -432,15 +432,15 @@ func goldenSteps() []goldenStep {
 func goldenTransactions() []*fsmpb.Transaction {
 	stale := setText(1, "late", "members/42")
 	stale.Hints[0].FreshIds, stale.Hints[0].LoadedSeq = true, 99
-	both := operation("mset", fsm.EncodePlainKey("n"), "1", sessionKey(5), "x")
+	both := operation("mset", "n", "1", sessionKey(5), "x")
 	both.Db, both.InScript, both.Hints = 3, true, []*fsmpb.OwnerHint{{Arg: 2}}
 	return []*fsmpb.Transaction{
 		transaction(75, setText(1, "cart", "members/42"), operation("hset", sessionKey(2), "user", "7"), both),
-		transaction(76, operation("rename", sessionKey(1), sessionKey(4)), operation(fsm.OpWatch, fsm.EncodePlainKey("w"))),
-		transaction(77, operation("sadd", fsm.EncodePlainKey("s"), "a", "b", "c"),
-			operation("spop", fsm.EncodePlainKey("s"))),
+		transaction(76, operation("rename", sessionKey(1), sessionKey(4)), operation(fsm.OpWatch, "w")),
+		transaction(77, operation("sadd", "s", "a", "b", "c"),
+			operation("spop", "s")),
 		{Operations: []*fsmpb.Operation{stale, operation("hgetall", sessionKey(2))}, Imported: true},
-		{Watches: []*fsmpb.Watch{{Db: 3, Key: []byte(fsm.EncodePlainKey("n")), Token: 1, Existed: true}}},
+		{Watches: []*fsmpb.Watch{{Db: 3, Key: []byte("n"), Token: 1, Existed: true}}},
 		{Operations: []*fsmpb.Operation{both}, Digest: []byte("other"), NowMs: start},
 	}
 }

@@ -779,14 +779,13 @@ func (h *history) user() string {
 // key is occasionally the hash of an application's Redis key, which cannot authenticate.
 func (h *history) key() []byte {
 	if h.chance(5) {
-		return h.name(h.IntN(2))
+		return bytesOf(hashOf(h.name(h.IntN(2))))
 	}
 	return bytesOf(keyOf(h.known()))
 }
 
-func (h *history) name(application int) []byte {
-	return bytesOf(hashOf(h.IntN(historyNames)/2*2 + application))
-}
+// name returns an argument for sessionKey.
+func (h *history) name(application int) int { return h.IntN(historyNames)/2*2 + application }
 
 func (h *history) application() *fsmpb.Command {
 	which := h.IntN(len(historyApplications))
@@ -828,9 +827,7 @@ func (h *history) putApplication(name string) *fsmpb.Command {
 }
 
 func (h *history) operation(which int) (op *fsmpb.Operation) {
-	key := func() string {
-		return fsm.EncodeSessionKey(session.KeyHash(h.name(which)), pick(h, []string{"", "sess:"}))
-	}
+	key := func() string { return sessionKey(h.name(which)) }
 	ttl, value := pick(h, []string{"300", "5000", "60000", "2000000"}), fmt.Sprint(h.IntN(3))
 	op = pick(h, []*fsmpb.Operation{
 		operation("get", key()), operation("get", key()), operation("del", key()), operation("pexpire", key(), ttl),

@@ -9,7 +9,7 @@ import (
 
 func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	t.Parallel()
-	a, incr := newShop(t, fsm.Options{}), operation("incr", fsm.EncodePlainKey("n"))
+	a, incr := newShop(t, fsm.Options{}), operation("incr", "n")
 	draft := func() *fsmpb.Transaction {
 		d, tx := a.m.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(0)}), transaction(0)
 		d.Begin(tx)
@@ -32,7 +32,7 @@ func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	a.done(incr)
 	first := submit("a stale script", stale, 0, false)
 	second := submit("a command behind it", transaction(0, incr), 0, false)
-	a.done(operation("incr", fsm.EncodePlainKey("other")))
+	a.done(operation("incr", "other"))
 	if a.m.IsKeyReservationBlocked("shop", first) || !a.m.IsKeyReservationBlocked("shop", second) {
 		t.Fatal("the tickets are not served in order")
 	}
@@ -50,7 +50,7 @@ func TestScriptTime_ConflictsOnlyOnWrittenKeys(t *testing.T) {
 	t.Parallel()
 	a := newShop(t, fsm.Options{})
 	commits := func(micros int64, key string) bool {
-		tx := transaction(1, fsm.TimeOperation(micros), operation("set", fsm.EncodePlainKey(key), "1"))
+		tx := transaction(1, fsm.TimeOperation(micros), operation("set", key, "1"))
 		c := &fsmpb.Transact{Caller: callerKey(0), Transactions: []*fsmpb.Transaction{tx}}
 		return len(a.must(transact(c)).GetTransact().Outcomes) == 1
 	}

@@ -18,7 +18,7 @@ func (k sessionKeys) describe(slot sessionSlot) appdb.Session {
 	r := s.sessions.at(slot)
 	x := s.sessions.optionalFieldsOf(r)
 	return appdb.Session{
-		Ref: appdb.SessionRef(slot), Group: x.group, Seq: r.seq, Key: r.key, User: s.users.name(r.user),
+		Ref: appdb.SessionRef(slot), Group: x.group, Seq: r.seq, Key: r.key, Name: x.name, User: s.users.name(r.user),
 		Value: s.arena.Get(x.value), CreatedMS: r.createdMS,
 		Timer: appdb.Timer{UsedMS: r.lastUseMS, TTLMS: x.idleMS, WindowMS: x.windowMS},
 	}
@@ -177,7 +177,7 @@ func (k sessionKeys) Rewrite(ref appdb.SessionRef, c appdb.Content) {
 	k.s.applications.IndexSession(k.describe(slot))
 }
 
-// setContent stores the value, the location and the TTL in a record that is not indexed.
+// setContent stores the name, the value, the location and the TTL in a record that is not indexed.
 func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 	s := k.s
 	if c.HasNewTTL {
@@ -187,7 +187,7 @@ func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 	setFlag(&r.flags, sessionIdleOverride, c.Timer.TTLMS != 0)
 	s.sessions.setOptionalFields(r, optionalFields{
 		value: s.sessions.putValue(c.Value), group: s.applications.EnsureGroup(c.Location),
-		idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS,
+		name: []byte(c.Name), idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS,
 	})
 }
 

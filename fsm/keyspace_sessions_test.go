@@ -54,7 +54,10 @@ func TestSessionKey_OfAnotherApplicationIsRejected(t *testing.T) {
 	a.done(setText(1, "ann", "shop/ann"))
 	a.must(putApplication(application("forum", 1)))
 	forum := shop{log: a.log, key: 1}
-	for _, key := range []string{sessionKey(1), fsm.EncodeSessionKey(keyOf(0), "")} {
+	native := trustedLogin(2, "bob")
+	native.KeyHash = bytesOf(hashOf(2))
+	a.must(create(native))
+	for _, key := range []string{sessionKey(1), sessionKey(2)} { // the hashes collide, because the salts are equal
 		if out := forum.exec(operation("getdel", key)); out.Err == nil {
 			t.Errorf("got %s", formatOutcome(out))
 		}

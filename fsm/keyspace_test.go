@@ -29,9 +29,8 @@ func randomOperation(g keyspacetest.Generator, commands []*keyspace.Command) *fs
 	args := g.Command(command.Name)[1:]
 	op := operation(command.Name, args...)
 	for _, i := range command.KeyIndexes(args) {
-		op.Args[i] = []byte(fsm.EncodePlainKey(args[i]))
 		if g.IntN(2) == 0 {
-			op.Args[i] = []byte(fsm.EncodeSessionKey(fsm.HashKeyName(&[32]byte{}, args[i]), fmt.Sprint(g.IntN(200))))
+			op.SessionKeys = append(op.SessionKeys, uint32(i))
 			op.Hints = append(op.Hints, &fsmpb.OwnerHint{Arg: uint32(i), Owner: []string{"", "shop/1", "shop/2"}[g.IntN(3)]})
 		}
 	}
@@ -79,12 +78,12 @@ func TestSnapshot_KeepsKeysThatChangeLater(t *testing.T) {
 	large := strings.Repeat("x", 500_000)
 	for i := range 8 {
 		a.done(operation("append", sessionKey(1), large))
-		a.done(operation("hset", fsm.EncodePlainKey("h"), fmt.Sprint(i), large))
+		a.done(operation("hset", "h", fmt.Sprint(i), large))
 	}
 	want, snapshot := snapshotOf(t, a.m), a.m.Snapshot()
 	defer snapshot.Release()
 	a.done(setText(1, strings.ToUpper(large), ""))
-	a.done(operation("hdel", fsm.EncodePlainKey("h"), "3"))
+	a.done(operation("hdel", "h", "3"))
 	var got bytes.Buffer
 	if _, err := snapshot.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
 		t.Fatalf("later writes changed the snapshot (%v)", err)
@@ -96,8 +95,8 @@ func TestSnapshot_KeepsKeysThatChangeLater(t *testing.T) {
 
 func TestPlainKey_ExpiryAheadOfTheClockNeedsTheLog(t *testing.T) {
 	t.Parallel()
-	a, get := newShop(t, fsm.Options{}), operation("get", fsm.EncodePlainKey("lock"))
-	a.done(operation("psetex", fsm.EncodePlainKey("lock"), "5000", "mine"))
+	a, get := newShop(t, fsm.Options{}), operation("get", "lock")
+	a.done(operation("psetex", "lock", "5000", "mine"))
 	if at, _ := a.m.NextDeadlineMS(); at != a.clock+5001 {
 		t.Errorf("the next deadline is in %d ms, want 5001", at-a.clock)
 	}

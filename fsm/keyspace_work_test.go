@@ -15,8 +15,8 @@ import (
 
 // slowScan stores a set and returns a read of it that exceeds fsm.MaxWork.
 func (a *shop) slowScan() *fsmpb.Operation {
-	a.done(operation("sadd", fsm.EncodePlainKey("text"), strings.Repeat("a", 1<<16)))
-	return operation("sscan", fsm.EncodePlainKey("text"), "0", "match", "*"+strings.Repeat("a", 100)+"b")
+	a.done(operation("sadd", "text", strings.Repeat("a", 1<<16)))
+	return operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", 100)+"b")
 }
 
 // hookedContext calls a function when a run first checks its deadline.
@@ -33,7 +33,7 @@ func (c hookedContext) Err() error {
 // Apply would deadlock if the read held the lock.
 func TestDryRunUnlocked_LetsApplyProceedAndSeesOneMoment(t *testing.T) {
 	t.Parallel()
-	a, key := newShop(t, fsm.Options{}), fsm.EncodePlainKey("k")
+	a, key := newShop(t, fsm.Options{}), "k"
 	a.done(operation("set", key, "before"))
 	tx := transaction(0, a.slowScan(), operation("get", key))
 	ctx := hookedContext{t.Context(), sync.OnceFunc(func() { a.done(operation("set", key, "after")) })}
@@ -71,7 +71,7 @@ func restoreInto(a *shop, snapshot []byte) {
 
 func TestTransact_RejectsTooMuchWork(t *testing.T) {
 	t.Parallel()
-	a, key := newShop(t, fsm.Options{}), fsm.EncodePlainKey("k")
+	a, key := newShop(t, fsm.Options{}), "k"
 	scan, write := a.slowScan(), operation("set", key, "v")
 	if d := a.dryRun(scan); !d.Unfinished {
 		t.Errorf("the dry run under the lock has finished: %+v", d)
@@ -89,7 +89,7 @@ func TestTransact_RejectsTooMuchWork(t *testing.T) {
 
 func TestRangeRemoval_CostDoesNotGrowWithTheRange(t *testing.T) {
 	t.Parallel()
-	a, list, zset := newShop(t, fsm.Options{}), fsm.EncodePlainKey("l"), fsm.EncodePlainKey("z")
+	a, list, zset := newShop(t, fsm.Options{}), "l", "z"
 	const n, perCommand = 50_000, 2000
 	for start := 0; start < n; start += perCommand {
 		var args []string

@@ -89,7 +89,7 @@ func (v appEvictionScope) evictionVictim(session.OnLimit) (oldest sessionSlot) {
 	}
 	sessions := &v.s.sessions
 	isCounted := func(seq uint64) bool { return v.has(sessions.at(sessions.order.Find(seq))) }
-	return sessions.order.Find(v.s.applications.OldestSession(v.app, maxSkippedSessions, isCounted))
+	return sessions.order.Find(v.app.OldestSession(maxSkippedSessions, isCounted))
 }
 
 // maxSkippedSessions bounds the search for a victim among sessions that an application created under a previous policy.

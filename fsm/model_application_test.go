@@ -25,7 +25,7 @@ type modelApp struct {
 type modelValue struct {
 	of       *modelUser
 	database uint32
-	prefix   string
+	name     string
 	text     string
 }
 
@@ -219,14 +219,13 @@ const malformedOperation = "ERR malformed operation"
 // foundKey is a session key with what is recorded under it.
 type foundKey struct {
 	hash        session.KeyHash
-	prefix      string
+	name        string
 	live, ended *modelSession
 	foreign     bool
 }
 
 func (m *model) lookup(of *modelUser, db uint32, key []byte) (k foundKey) {
-	k.prefix, k.hash, _ = fsm.ParseKey(string(key))
-	k.hash[31] ^= byte(db)
+	k.name, k.hash = string(key), hashOfName(string(key), db)
 	switch s := m.byKey(k.hash[:]); {
 	case s == nil:
 		k.foreign = m.taken(k.hash[:])
@@ -332,12 +331,9 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 		return revokedSession
 	}
 	m.replace(to, s.isAnonymous())
-	if to.live != nil {
-		to.prefix = to.live.value.prefix
-	}
 	m.recordEnd(s, fsm.CauseReplaced)
 	m.renew(s, keepTTL)
-	s.key, s.value.prefix = to.hash, to.prefix
+	s.key, s.value.name = to.hash, to.name
 	return ""
 }
 
@@ -356,7 +352,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 	op, old := tx.Operations[0], k.live
 	owner, ttl, nx := op.Hints[0].Owner, ttlArgument(op), string(op.Args[len(op.Args)-1]) == "nx"
 	appUser := cmp.Or(owner, of.name+"/")
-	value := &modelValue{of: of, database: op.Db, prefix: k.prefix, text: string(op.Args[1])}
+	value := &modelValue{of: of, database: op.Db, name: k.name, text: string(op.Args[1])}
 	switch u := m.users[appUser]; {
 	case nx && old != nil:
 		return reply, ""

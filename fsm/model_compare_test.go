@@ -442,11 +442,11 @@ func compareKeys(t *testing.T, h *history, want *model, of *modelUser, run func(
 	if n := run(operation("dbsize")).Replies[0].Int; int(n) != len(all) {
 		t.Fatalf("%d sessions of %s, want %d", n, of.name, len(all))
 	}
-	prefix := pick(h, []string{"", "sess:", "other:"})
+	prefix := pick(h, []string{"", "sess:", "sess:1", "other:"})
 	var keys, listed []string
 	for _, s := range all {
-		if want.alive(s) && (prefix == "" || s.value.prefix == prefix) {
-			keys = append(keys, fsm.EncodeSessionKey(s.key, s.value.prefix))
+		if want.alive(s) && strings.HasPrefix(s.value.name, prefix) {
+			keys = append(keys, s.value.name)
 		}
 	}
 	for cursor, more := "0", true; more; more = cursor != "0" {

@@ -14,8 +14,9 @@ type optionalFields struct {
 	node             uint32  // with sessionNodeLocal: the owner's index in nodes
 	relations        mem.Ref // with sessionHasRelations: its relations
 
-	// If the flag sessionInApplication is set: the value of the Redis key, which is freed with the session, and the group
-	// that has its application, database and prefix.
+	// If the flag sessionInApplication is set: the name of the Redis key, which aliases the arena; its value, which is
+	// freed with the session; and the group that has its application and database.
+	name  []byte
 	value mem.Ref
 	group appdb.GroupID
 
@@ -26,11 +27,12 @@ func (ss *sessionTable) optionalFieldsOf(r *sessionRec) optionalFields {
 	return parseOptionalFields(ss.arena.Get(r.optional))
 }
 
-// appendTo encodes the fields that a session with these flags needs. An application's session fits a blob of 24 bytes.
-// References have a fixed size, because they differ between nodes and the accounted bytes must not.
+// appendTo encodes the fields that a session with these flags needs. References have a fixed size, because they differ
+// between nodes and the accounted bytes must not.
 func (x optionalFields) appendTo(b []byte, flags uint8) []byte {
 	b = appendUint64s(b, uint64(x.group)<<32|uint64(x.value))
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.idleMS)), uint64(x.windowMS))
+	b = append(binary.AppendUvarint(b, uint64(len(x.name))), x.name...)
 	if flags&flagsWithOptionalFields&^(sessionInApplication|sessionIdleOverride) != 0 {
 		b = appendUint64s(b, uint64(x.activityMS), uint64(x.relations)<<32|uint64(x.node))
 	}
@@ -49,6 +51,9 @@ func parseOptionalFields(b []byte) (x optionalFields) {
 	window, windowBytes := binary.Uvarint(b[8+idleBytes:])
 	x.idleMS, x.windowMS = int64(idle), int64(window)
 	b = b[8+idleBytes+windowBytes:]
+	nameLength, lengthBytes := binary.Uvarint(b)
+	b = b[lengthBytes:]
+	x.name, b = b[:nameLength:nameLength], b[nameLength:]
 	if len(b) > 0 {
 		x.activityMS = int64(binary.LittleEndian.Uint64(b))
 		x.node, x.relations = binary.LittleEndian.Uint32(b[8:]), mem.Ref(binary.LittleEndian.Uint32(b[12:]))
@@ -59,9 +64,10 @@ func parseOptionalFields(b []byte) (x optionalFields) {
 
 // setOptionalFields stores x in the record if the record's flags require optional fields.
 func (ss *sessionTable) setOptionalFields(r *sessionRec, x optionalFields) {
-	ss.arena.Free(r.optional)
-	r.optional = 0
+	var encoded []byte
 	if r.flags&flagsWithOptionalFields != 0 {
-		r.optional = ss.arena.Put(x.appendTo(make([]byte, 0, 64), r.flags))
+		encoded = x.appendTo(make([]byte, 0, 128), r.flags)
 	}
+	ss.arena.Free(r.optional)
+	r.optional = ss.arena.Put(encoded)
 }

@@ -283,7 +283,6 @@ func (d *recordDecoder) decodeSession(record []byte) (*fsmpb.SnapshotSession, *s
 	}
 	return m, cmp.Or(
 		check.UTF8("user_agent", s.UserAgent),
-		check.UTF8("value.prefix", s.Value.GetPrefix()),
 		checkAttributeNames("attributes.name", s.Attributes),
 	)
 }

@@ -43,8 +43,9 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 	}
 	if r.belongsToApplication() {
 		at := e.groups.Location(x.group)
+		m.KeyHash = nil
 		m.Value = &fsmpb.StoredValue{
-			Application: at.Application, Database: uint32(at.DB), Prefix: at.Prefix,
+			Application: at.Application, Database: uint32(at.DB), Name: x.name,
 			Value: compress.Value(e.blob(x.value)).Decode(),
 		}
 	}
@@ -116,7 +117,8 @@ func (s *state) decodeSession(m *fsmpb.StoredSession, b recordBounds) (n decoded
 
 // decodeIdentifiers decodes the fields that identify a stored session, its user and its policy.
 func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b recordBounds) *session.Error {
-	if err := cmp.Or(check.KeyHash("key_hash", m.KeyHash), check.SessionID("id", m.Id)); err != nil {
+	key, keyErr := s.storedKeyHash(m)
+	if err := cmp.Or(keyErr, check.SessionID("id", m.Id)); err != nil {
 		return err
 	}
 	user := s.users.find(m.User)
@@ -125,7 +127,7 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 	}
 	policyIndex, p := s.policies.find(m.Policy)
 	n.rec = sessionRec{
-		key: session.KeyHash(m.KeyHash), id: session.ID(m.Id), user: user, number: m.Number, policy: policyIndex,
+		key: key, id: session.ID(m.Id), user: user, number: m.Number, policy: policyIndex,
 		attributesVersion: m.AttributesVersion,
 	}
 	copy(n.rec.address[:], m.Address)
@@ -135,6 +137,16 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 		check.Address("address", m.Address),
 		check.Range("attributes_version", m.AttributesVersion, 0, b.counter),
 	)
+}
+
+// storedKeyHash returns the hash under which a stored session is indexed. That of a session key follows from its name.
+func (s *state) storedKeyHash(m *fsmpb.StoredSession) (key session.KeyHash, err *session.Error) {
+	if m.Value == nil {
+		copy(key[:], m.KeyHash)
+		return key, check.KeyHash("key_hash", m.KeyHash)
+	}
+	key, err = s.applications.CheckValueRecord(m.Value)
+	return key, cmp.Or(err, check.That("key_hash", len(m.KeyHash) == 0, "is set for a session key"))
 }
 
 // decodeRights decodes the roles and the authentication methods.
@@ -263,14 +275,14 @@ func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) *session.
 	}
 	hasLoginOptions := n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0
 	err := cmp.Or(
-		s.applications.CheckValueRecord(v, n.rec.key),
 		check.That("value", m.AttributesVersion <= s.version, "has a version above the cluster's"),
 		check.That("value", !hasLoginOptions, "is set for a session with attributes, retired keys or options of a login"),
 	)
 	if err != nil {
 		return err
 	}
-	n.location = appdb.Location{Application: v.Application, DB: int(v.Database), Prefix: v.Prefix}
+	n.location = appdb.Location{Application: v.Application, DB: int(v.Database)}
+	n.optional.name = v.Name
 	n.value = v.Value
 	n.rec.flags |= sessionInApplication
 	return nil

@@ -144,7 +144,7 @@ func oneOfEach(l *log) {
 			Caller: callerKey(first + 10), Transactions: []*fsmpb.Transaction{
 				transaction(first+11, setText(first, "ends", "shop/ann")), transaction(0, operation("del", sessionKey(first))),
 				transaction(first+12, setText(first+1, "stays", "shop/ann"), operation("hset", sessionKey(first+2), "a", "b"),
-					operation("psetex", fsm.EncodePlainKey("lock"), "5000", "mine"), operation("zadd", fsm.EncodePlainKey("z"), "1.5",
+					operation("psetex", "lock", "5000", "mine"), operation("zadd", "z", "1.5",
 						"a")),
 			}}),
 	} {

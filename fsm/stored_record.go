@@ -34,14 +34,14 @@ type storedRecordEncoder struct {
 	blob     func(mem.Ref) []byte
 	user     func(slot userSlot) *userRec
 	policies [contract.MaxPolicies]string // names by index
-	groups   appdb.PrefixGroups
+	groups   appdb.Groups
 	owners   []*ownerNode
 }
 
 // newStoredRecordEncoder returns an encoder that is valid until the state changes.
 func (s *state) newStoredRecordEncoder() *storedRecordEncoder {
 	e := &storedRecordEncoder{
-		blob: s.arena.Get, user: s.users.at, groups: s.applications.PrefixGroups(), owners: s.sessions.nodes.all,
+		blob: s.arena.Get, user: s.users.at, groups: s.applications.Groups(), owners: s.sessions.nodes.all,
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
@@ -105,7 +104,7 @@ func (f *worstCaseFixture) reset(c worstCase) {
 	}
 	f.done(operation("flushdb"))
 	for _, key := range worstCaseKeys {
-		op := operation("copy", fsm.EncodePlainKey(key), fsm.EncodePlainKey(key), "db", "0")
+		op := operation("copy", key, key, "db", "0")
 		op.Db = fsm.ScriptDatabase
 		f.done(op)
 	}
@@ -155,11 +154,8 @@ func (f *worstCaseFixture) operation(db uint32, template string, n int) *fsmpb.O
 		return op
 	}
 	for _, i := range keyspace.Lookup(op.Name).KeyIndexes(words[1:]) {
-		name := words[1+i]
-		op.Args[i] = []byte(fsm.EncodePlainKey(name))
-		if strings.HasPrefix(name, "sess") {
-			prefix := fmt.Sprint("sess", len(name)*int(name[len(name)-1])%contract.MaxPrefixes)
-			op.Args[i] = []byte(fsm.EncodeSessionKey(fsm.HashKeyName(&[32]byte{}, name), prefix))
+		if name := words[1+i]; strings.HasPrefix(name, "sess") {
+			op.SessionKeys = append(op.SessionKeys, uint32(i))
 			op.Hints = append(op.Hints, &fsmpb.OwnerHint{Arg: uint32(i), Owner: "shop/" + name})
 		}
 	}

@@ -62,6 +62,6 @@ func (n *Node) SessionCount() int   { return n.fsm.Stats().Sessions }
 // OnKeyspaceEvent calls f for each event of an application, on the apply goroutine and with the state locked.
 func (n *Node) OnKeyspaceEvent(application string, f func()) {
 	n.fsm.AddKeyspaceListener(application, fsm.KeyspaceListener{
-		Receive: func(contract.KeyspaceEvent) { f() }, KeyName: func(key string) string { return key },
+		Receive: func(contract.KeyspaceEvent) { f() },
 	})
 }

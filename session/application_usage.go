@@ -44,8 +44,6 @@ const (
 	IncidentEvicted     IncidentKind = "evicted"
 	IncidentScriptLimit IncidentKind = "script_limit"
 	IncidentOverloaded  IncidentKind = "overloaded" // rejected beyond the application's fair share
-	// a KEYS or SCAN pattern depended on the part of session keys that is stored only as a hash
-	IncidentHiddenPattern IncidentKind = "hidden_pattern"
 
 	IncidentLoginAfterRevoke IncidentKind = "login_after_revoke" // see EventLoginAfterRevoke
 )

@@ -546,11 +546,11 @@ type IdentityLogout struct {
 type Incident struct {
 	Count int64 `json:"count"`
 
-	// Detail A command's name, a session prefix or a key class; never a key or value.
+	// Detail A command's name or a key class; never a key or value.
 	Detail string `json:"detail"`
 
 	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
-	// `overloaded`, `login_after_revoke` or `hidden_pattern`.
+	// `overloaded` or `login_after_revoke`.
 	Kind   session.IncidentKind `json:"kind"`
 	LastAt Timestamp            `json:"last_at"`
 }

@@ -78,8 +78,7 @@ func TestGoRedis_Works(t *testing.T) {
 	}
 }
 
-// The results of SCAN and KEYS work as keys, but only for this application.
-func TestScan_ReturnsHandles(t *testing.T) {
+func TestScan_ReturnsNamesOfSessionKeys(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	ctx, c := t.Context(), h.goRedis(3)
@@ -91,8 +90,7 @@ func TestScan_ReturnsHandles(t *testing.T) {
 	for i := c.Scan(ctx, 0, "sess:*", 10).Iterator(); i.Next(ctx); {
 		listed = append(listed, i.Val())
 	}
-	if len(listed) != 25 || !strings.HasPrefix(listed[0], "sess:handle") ||
-		strings.Contains(strings.Join(listed, ""), "secret") {
+	if len(listed) != 25 || listed[0] != "sess:secreta" {
 		t.Fatalf("got %d names: %.200q", len(listed), listed)
 	}
 	if got := must[[]string](t)(c.Keys(ctx, "sess:*").Result()); len(got) != 25 {

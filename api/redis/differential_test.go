@@ -236,13 +236,10 @@ func (d *differential) tolerance(name string, want int64) int64 {
 	return 0
 }
 
-// normalize removes what Redis leaves unspecified, and the ids that handles replace.
+// normalize removes what Redis leaves unspecified.
 func normalize(name string, command []string, r *keyspace.Reply) {
 	if strings.HasSuffix(name, "scan") && len(r.Elems) == 2 {
 		r = &r.Elems[1]
-	}
-	if name == "keys" || name == "scan" || name == "messages" {
-		mapStrings(r, func(s string) string { return strings.SplitAfter(s, sessionPrefix)[0] })
 	}
 	if strings.HasPrefix(name, "z") || strings.HasPrefix(name, "bz") {
 		mapStrings(r, shortestScore)

@@ -12,15 +12,11 @@ type keyspaceEventHub struct {
 	broker   *pubsubBroker
 	registry *subscriptionRegistry
 	waiters  popWaiterQueues
-	anyKey   pacedCall // wakes the waiters of all keys, after a write to a key whose name the log does not have
 	stop     context.CancelFunc
 }
 
 // checkInterval is how often the node checks whether the application key of an idle subscriber has been revoked.
 const checkInterval = time.Second
-
-// anyKeyInterval limits how often writes wake the waiters of all keys, which can take milliseconds of apply.
-const anyKeyInterval = 250 * time.Millisecond
 
 func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Keyspace) *keyspaceEventHub {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -29,7 +25,6 @@ func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Ke
 		waiters: popWaiterQueues{queues: map[blockingPopKey][]*popWaiter{}},
 		stop:    cancel,
 	}
-	h.anyKey = pacedCall{interval: anyKeyInterval, f: h.waiters.wakeFirstWaiterOfAllKeys}
 	stopListening := k.Listen(h.handleEvent)
 	s.running.Go(func() {
 		h.broker.run(ctx)
@@ -46,11 +41,7 @@ func (h *keyspaceEventHub) handleEvent(e contract.KeyspaceEvent) {
 	case contract.KeyspaceMessage:
 		h.broker.publish(e.Channel, e.Message)
 	case contract.KeyspaceReady:
-		if e.AnyKey {
-			h.anyKey.call()
-		} else {
-			h.waiters.wakeFirstWaiterOfKey(e.DB, e.Key)
-		}
+		h.waiters.wakeFirstWaiterOfKey(e.DB, e.Key)
 	case contract.KeyspaceGap:
 		h.broker.disconnectAll(closedGap)
 		h.waiters.wakeFirstWaiterOfAllKeys()

@@ -122,10 +122,6 @@ func (g *sequenceGenerator) dataCommand(inMulti bool) [][]string {
 		words[2] = words[2][:min(len(words[2]), 9)]
 	case c.Name == "spop":
 		after = [][]string{{"scard", words[1]}, {"del", words[1]}}
-	case c.Name == "keys" && g.Prefix == sessionPrefix: // "names": patterns match the prefix only
-		words[1] = g.Expand("* | @*")[0]
-	case c.Name == "scan" && g.Prefix == sessionPrefix:
-		words = append(words, g.Expand("MATCH @*")...)
 	case (c.Name[0] == 'z' && strings.Contains(c.Name, "lex")) || slices.Contains(words, "BYLEX"):
 		for _, i := range c.KeyIndexes(words[1:]) { // lexical ranges are specified for equal scores only
 			before = append(before, []string{"zunionstore", words[i+1], "1", words[i+1], "AGGREGATE", "COUNT"})

@@ -151,25 +151,6 @@ func TestLocks_ArePlainKeys(t *testing.T) {
 	}
 }
 
-// A handle works as its session's key until the session ends.
-func TestHandles_OpenSessions(t *testing.T) {
-	t.Parallel()
-	h := startWith(t, session.Application{SessionPatterns: []string{"app:{id}"}})
-	w := h.open()
-	w.do("SET", "app:secret", loggedIn, "EX", "1800")
-	w.do("SET", "lock:x", "v", "NX", "PX", "1000")
-	listed := strings.Trim(w.do("KEYS", "app:*"), `["]`)
-	if !strings.HasPrefix(listed, "app:handle") {
-		t.Fatalf("got %s", listed)
-	}
-	w.play(`"{in}"`, "GET "+listed)
-	w.play(":1800", "TTL "+listed)
-	w.play(`["0" ["lock:x" "app:handle…`, "SCAN 0")
-	h.otherApplication().open().play("null", "GET "+listed)
-	w.play("null", "DEL "+listed, "GET "+listed)
-	w.play(`["lock:x"]`, "SET "+listed+" {in}", "KEYS *")
-}
-
 // Libraries keep connections for months, and an admin changes the application
 // meanwhile.
 func TestConnection_SeesNewSettings(t *testing.T) {

@@ -7353,7 +7353,7 @@ type StoredSession struct {
 	AttributesVersion uint64                 `protobuf:"varint,19,opt,name=attributes_version,json=attributesVersion,proto3" json:"attributes_version,omitempty"`
 	Retired           []*RetiredKey          `protobuf:"bytes,20,rep,name=retired,proto3" json:"retired,omitempty"` // oldest first
 	Node              string                 `protobuf:"bytes,21,opt,name=node,proto3" json:"node,omitempty"`       // the only node that serves the session; "" = all nodes
-	Value             *StoredValue           `protobuf:"bytes,22,opt,name=value,proto3" json:"value,omitempty"`     // if it is an application's session key; key_hash is then the hash of its name
+	Value             *StoredValue           `protobuf:"bytes,22,opt,name=value,proto3" json:"value,omitempty"`     // if it is an application's session key; key_hash is then empty
 	Label             string                 `protobuf:"bytes,130,opt,name=label,proto3" json:"label,omitempty"`
 	SubjectHash       []byte                 `protobuf:"bytes,131,opt,name=subject_hash,json=subjectHash,proto3" json:"subject_hash,omitempty"` // see CreateSession
 	SidHash           []byte                 `protobuf:"bytes,132,opt,name=sid_hash,json=sidHash,proto3" json:"sid_hash,omitempty"`
@@ -7696,7 +7696,7 @@ type StoredValue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Application   string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
 	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
-	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"` // see encodeValue in package fsm
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7746,11 +7746,11 @@ func (x *StoredValue) GetDatabase() uint32 {
 	return 0
 }
 
-func (x *StoredValue) GetPrefix() string {
+func (x *StoredValue) GetName() []byte {
 	if x != nil {
-		return x.Prefix
+		return x.Name
 	}
-	return ""
+	return nil
 }
 
 func (x *StoredValue) GetValue() []byte {
@@ -8601,15 +8601,16 @@ func (x *Transaction) GetGeneration() uint64 {
 	return 0
 }
 
-// Operation is a command of package keyspace, or an Op of package fsm. Keys are encoded by fsm.EncodePlainKey or
-// fsm.EncodeSessionKey.
+// Operation is a command of package keyspace, or an Op of package fsm.
 type Operation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Db            uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Args          [][]byte               `protobuf:"bytes,3,rep,name=args,proto3" json:"args,omitempty"`
-	Hints         []*OwnerHint           `protobuf:"bytes,4,rep,name=hints,proto3" json:"hints,omitempty"`                        // in the order of their keys
-	InScript      bool                   `protobuf:"varint,5,opt,name=in_script,json=inScript,proto3" json:"in_script,omitempty"` // which makes it conditional
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Db       uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`
+	Name     string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Args     [][]byte               `protobuf:"bytes,3,rep,name=args,proto3" json:"args,omitempty"`
+	Hints    []*OwnerHint           `protobuf:"bytes,4,rep,name=hints,proto3" json:"hints,omitempty"`                        // in the order of their keys
+	InScript bool                   `protobuf:"varint,5,opt,name=in_script,json=inScript,proto3" json:"in_script,omitempty"` // which makes it conditional
+	// the indexes of the keys whose names match the profile; such a key is created as a session
+	SessionKeys   []uint32 `protobuf:"varint,6,rep,packed,name=session_keys,json=sessionKeys,proto3" json:"session_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8677,6 +8678,13 @@ func (x *Operation) GetInScript() bool {
 		return x.InScript
 	}
 	return false
+}
+
+func (x *Operation) GetSessionKeys() []uint32 {
+	if x != nil {
+		return x.SessionKeys
+	}
+	return nil
 }
 
 // OwnerHint is what the receiving node has parsed from the value of a session key. Without one the owner is unchanged.
@@ -9037,7 +9045,6 @@ type Outcome struct {
 	Replies       []*Reply               `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"` // none for a transaction with a digest
 	Aborted       bool                   `protobuf:"varint,2,opt,name=aborted,proto3" json:"aborted,omitempty"`
 	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	HiddenPattern bool                   `protobuf:"varint,4,opt,name=hidden_pattern,json=hiddenPattern,proto3" json:"hidden_pattern,omitempty"`
 	Loaded        []*LoadedSession       `protobuf:"bytes,5,rep,name=loaded,proto3" json:"loaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9092,13 +9099,6 @@ func (x *Outcome) GetError() string {
 		return x.Error
 	}
 	return ""
-}
-
-func (x *Outcome) GetHiddenPattern() bool {
-	if x != nil {
-		return x.HiddenPattern
-	}
-	return false
 }
 
 func (x *Outcome) GetLoaded() []*LoadedSession {
@@ -10725,11 +10725,11 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\"\n" +
 	"\rkey_expiry_ms\x18\x03 \x01(\x03R\vkeyExpiryMs\x12\x15\n" +
 	"\x06key_ms\x18\x04 \x01(\x03R\x05keyMs\x12\x1a\n" +
-	"\breported\x18\x05 \x01(\bR\breported\"y\n" +
+	"\breported\x18\x05 \x01(\bR\breported\"u\n" +
 	"\vStoredValue\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x1a\n" +
-	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x16\n" +
-	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x14\n" +
+	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
 	"\x05value\x18\x05 \x01(\fR\x05value\"S\n" +
 	"\n" +
 	"RetiredKey\x12\x12\n" +
@@ -10812,13 +10812,14 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06now_ms\x18\x06 \x01(\x03R\x05nowMs\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"\x94\x01\n" +
+	"generation\"\xb7\x01\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02db\x18\x01 \x01(\rR\x02db\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04args\x18\x03 \x03(\fR\x04args\x122\n" +
 	"\x05hints\x18\x04 \x03(\v2\x1c.hydrastore.fsm.v1.OwnerHintR\x05hints\x12\x1b\n" +
-	"\tin_script\x18\x05 \x01(\bR\binScript\"\x82\x02\n" +
+	"\tin_script\x18\x05 \x01(\bR\binScript\x12!\n" +
+	"\fsession_keys\x18\x06 \x03(\rR\vsessionKeys\"\x82\x02\n" +
 	"\tOwnerHint\x12\x10\n" +
 	"\x03arg\x18\x01 \x01(\rR\x03arg\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1b\n" +
@@ -10849,12 +10850,11 @@ const file_fsm_proto_rawDesc = "" +
 	"\x0eTransactResult\x126\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x1a.hydrastore.fsm.v1.OutcomeR\boutcomes\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12&\n" +
-	"\x0fneeds_more_work\x18\x03 \x01(\bR\rneedsMoreWork\"\xce\x01\n" +
+	"\x0fneeds_more_work\x18\x03 \x01(\bR\rneedsMoreWork\"\xa7\x01\n" +
 	"\aOutcome\x122\n" +
 	"\areplies\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.ReplyR\areplies\x12\x18\n" +
 	"\aaborted\x18\x02 \x01(\bR\aaborted\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\x12%\n" +
-	"\x0ehidden_pattern\x18\x04 \x01(\bR\rhiddenPattern\x128\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x128\n" +
 	"\x06loaded\x18\x05 \x03(\v2 .hydrastore.fsm.v1.LoadedSessionR\x06loaded\"S\n" +
 	"\rLoadedSession\x12\x0e\n" +
 	"\x02db\x18\x01 \x01(\rR\x02db\x12 \n" +

@@ -25,11 +25,8 @@ const (
 	// MinQuotaBytes is the lowest Application.MaxMemoryBytes, MaxQuotaBytes the highest.
 	MinQuotaBytes = 64 << 10
 	MaxQuotaBytes = 1 << 50
-	// MaxPrefixBytes bounds the non-secret prefix of a session's Redis key.
+	// MaxPrefixBytes bounds the part of a session key's name before the id.
 	MaxPrefixBytes = 64
-	// MaxPrefixes bounds an application's distinct session key prefixes per database. A session with a further prefix is
-	// stored without one.
-	MaxPrefixes = 64
 	// MaxUserFieldBytes bounds Application.UserField.
 	MaxUserFieldBytes = 256
 	// DefaultApplicationValueBytes bounds a string, an element of a collection, and the whole value of a session, unless

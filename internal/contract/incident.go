@@ -11,7 +11,7 @@ func IncidentKinds() []session.IncidentKind {
 	return []session.IncidentKind{
 		session.IncidentUnsupported, session.IncidentTooLarge, session.IncidentStaleWrite, session.IncidentOutOfMemory,
 		session.IncidentEvicted, session.IncidentOverloaded,
-		session.IncidentScriptLimit, session.IncidentHiddenPattern, session.IncidentLoginAfterRevoke,
+		session.IncidentScriptLimit, session.IncidentLoginAfterRevoke,
 	}
 }
 

@@ -56,7 +56,7 @@ type Transaction struct {
 // WatchedKey is the state of a key at the time of WATCH. After WatchTimeout it may count as modified.
 type WatchedKey struct {
 	DB      int
-	Key     string // opaque
+	Key     string
 	Version uint64
 	Existed bool
 }
@@ -66,7 +66,7 @@ const WatchTimeout = 10 * time.Minute
 
 // TransactionResult is the outcome of a Transaction.
 type TransactionResult struct {
-	Replies []keyspace.Reply // one for each command, unless Aborted or Err is set; never keyspace.KindKey
+	Replies []keyspace.Reply // one for each command, unless Aborted or Err is set
 	Aborted bool             // a watched key was modified, and nothing was done
 	// Err is the error of the whole transaction: a keyspace.Error (OOM, TOOLARGE, NOPERM, SCRIPTLIMIT) or an *Error. The
 	// transaction had no effect unless the code is CodeOutcomeUnknown. CodeUnauthenticated means that the key is no longer
@@ -80,8 +80,6 @@ type KeyspaceEvent struct {
 	Channel, Message string // of KeyspaceMessage
 	DB               int    // of KeyspaceReady
 	Key              string // of KeyspaceReady
-	// for KeyspaceReady: the event is about a session key, whose name is unknown because only its hash is stored
-	AnyKey bool
 }
 
 // KeyspaceEventKind is the kind of a KeyspaceEvent.

@@ -156,7 +156,7 @@ func matchingKeys(tx Tx, args []string) (Reply, error) {
 		keys, next, err := tx.Scan(cursor, scanBatch, args[0], TypeNone)
 		all = append(all, keys...)
 		if cursor = next; err != nil || cursor == 0 {
-			return arrayOf(all, Key), err
+			return arrayOf(all, Bulk), err
 		}
 	}
 }
@@ -170,7 +170,7 @@ func randomkey(tx Tx, _ []string) (Reply, error) {
 			return Reply{}, err
 		}
 		if len(keys) > 0 {
-			return Key(keys[tx.Random(len(keys))]), nil
+			return Bulk(keys[tx.Random(len(keys))]), nil
 		}
 		if cursor = next; cursor == 0 {
 			passes++

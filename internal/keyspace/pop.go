@@ -220,7 +220,7 @@ func blockingListPop(end headOrTail, tx Tx, args []string) (Reply, error) {
 	if len(elements) == 0 {
 		return nullArray(), err
 	}
-	return Array(Key(s.key), Bulk(elements[0])), nil
+	return Array(Bulk(s.key), Bulk(elements[0])), nil
 }
 
 func blmpop(tx Tx, args []string) (Reply, error) { return lmpop(args[0], tx, args[1:]) }
@@ -234,7 +234,7 @@ func lmpop(timeout string, tx Tx, args []string) (Reply, error) {
 	if len(elements) == 0 {
 		return nullArray(), err
 	}
-	return Array(Key(s.key), arrayOf(elements, Bulk)), nil
+	return Array(Bulk(s.key), arrayOf(elements, Bulk)), nil
 }
 
 func rpoplpush(tx Tx, args []string) (Reply, error) {
@@ -297,7 +297,7 @@ func bzpop(end headOrTail, tx Tx, args []string) (Reply, error) {
 	if len(members) == 0 {
 		return nullArray(), err
 	}
-	return Array(Key(s.key), members[0].nameReply(), members[0].scoreReply()), nil
+	return Array(Bulk(s.key), members[0].nameReply(), members[0].scoreReply()), nil
 }
 
 func bzmpop(tx Tx, args []string) (Reply, error) { return zmpop(args[0], tx, args[1:]) }
@@ -311,6 +311,6 @@ func zmpop(timeout string, tx Tx, args []string) (Reply, error) {
 	if len(members) == 0 {
 		return nullArray(), err
 	}
-	return Array(Key(s.key),
+	return Array(Bulk(s.key),
 		arrayOf(members, func(m scoredMember) Reply { return Array(m.nameReply(), m.scoreReply()) })), nil
 }

@@ -11,17 +11,15 @@ const (
 	KindError                 // Str, which starts with a code such as ERR
 	KindInt                   // Int
 	KindBulk                  // Str
-	// Str is a key in the Tx's internal encoding; the client gets the key's name as a bulk string
-	KindKey
-	KindDouble    // Str is the formatted number. RESP2: bulk string
-	KindBool      // Int is 0 or 1. RESP2: integer
-	KindBigNumber // Str. RESP2: bulk string
-	KindVerbatim  // Str starts with a format such as "txt:". RESP2: bulk string without it
-	KindArray     // Elems
-	KindSet       // Elems. RESP2: array
-	KindMap       // Elems alternate between key and value. RESP2: flat array
-	KindPairs     // Elems alternate as in a map. RESP3: array of two-element arrays. RESP2: flat array
-	KindPush      // Elems. RESP2: array
+	KindDouble                // Str is the formatted number. RESP2: bulk string
+	KindBool                  // Int is 0 or 1. RESP2: integer
+	KindBigNumber             // Str. RESP2: bulk string
+	KindVerbatim              // Str starts with a format such as "txt:". RESP2: bulk string without it
+	KindArray                 // Elems
+	KindSet                   // Elems. RESP2: array
+	KindMap                   // Elems alternate between key and value. RESP2: flat array
+	KindPairs                 // Elems alternate as in a map. RESP3: array of two-element arrays. RESP2: flat array
+	KindPush                  // Elems. RESP2: array
 )
 
 // Reply is the result of a command, independent of the protocol version. The zero Reply is null.
@@ -67,9 +65,6 @@ func Int[N int | int64](n N) Reply { return Reply{Kind: KindInt, Int: int64(n)} 
 
 // Bulk returns a bulk string.
 func Bulk(s string) Reply { return Reply{Kind: KindBulk, Str: s} }
-
-// Key returns the name of a key.
-func Key(key string) Reply { return Reply{Kind: KindKey, Str: key} }
 
 // Array returns an array.
 func Array(elems ...Reply) Reply { return Reply{Kind: KindArray, Elems: elems} }

@@ -75,7 +75,7 @@ func scan(tx Tx, args []string) (Reply, error) {
 		return Reply{}, err
 	}
 	keys, next, err := tx.Scan(o.cursor, o.count, o.pattern, o.only)
-	return scanReply(next, arrayOf(keys, Key)), err
+	return scanReply(next, arrayOf(keys, Bulk)), err
 }
 
 // scannable is a collection for HSCAN, SSCAN and ZSCAN. Both methods yield names with their values or scores.

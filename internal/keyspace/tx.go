@@ -4,8 +4,7 @@ package keyspace
 const Databases = 16
 
 // SystemDatabase holds the server's own replicated data about an application, such as subscriptions. Clients cannot
-// select it, FLUSHALL omits it, and it emits no notifications. Its keys are plain names, without the encoding used in
-// other databases.
+// select it, FLUSHALL omits it, and it emits no notifications.
 const SystemDatabase = Databases
 
 // NotifySetting is the key in SystemDatabase whose string is the value of the Redis setting of the same name.
@@ -17,8 +16,7 @@ type Entry struct {
 	ExpireAt int64 // Unix milliseconds; the key exists up to and including this time. 0 = no expiry
 }
 
-// Tx is one database within a transaction. A command sees its own writes and those of earlier commands. Keys are
-// opaque: a command compares them and returns them with [Key], and does nothing else with them.
+// Tx is one database within a transaction. A command sees its own writes and those of earlier commands.
 type Tx interface {
 	// Now returns the time of the transaction in Unix milliseconds. It is constant.
 	Now() int64

@@ -146,22 +146,11 @@ func (c *SessionKeyClassifier) ExtractOwner(content RedisKeyContent) SessionOwne
 // DetectProfile returns the built-in profile of the framework that wrote a key. It returns nil if the framework is
 // uncertain, the classifier already has a profile, or Options.UserField is None. It parses the content only if the name
 // matches a profile.
-func (c *SessionKeyClassifier) DetectProfile(name string, content RedisKeyContent) *Profile {
-	return c.bestMatchingProfile(content, func(all keyPatterns) bool {
+func (c *SessionKeyClassifier) DetectProfile(name string, content RedisKeyContent) (best *Profile) {
+	matches := func(all keyPatterns) bool {
 		_, ok := all.match(name)
 		return ok
-	})
-}
-
-// DetectProfileByPrefix is like DetectProfile, for a session key of which only the prefix returned by MatchSessionKey
-// is known.
-func (c *SessionKeyClassifier) DetectProfileByPrefix(prefix string, content RedisKeyContent) *Profile {
-	return c.bestMatchingProfile(content, func(all keyPatterns) bool { return all.matchesPrefix(prefix) })
-}
-
-func (c *SessionKeyClassifier) bestMatchingProfile(
-	content RedisKeyContent, matches func(keyPatterns) bool,
-) (best *Profile) {
+	}
 	if c.candidates == nil {
 		return nil
 	}

@@ -102,11 +102,6 @@ func TestDetect_RequiresCertainty(t *testing.T) {
 		if got := nameOf(c.DetectProfile(test.key, set(test.value))); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
-		if prefix, ok := c.MatchSessionKey(test.key); ok {
-			if got := nameOf(c.DetectProfileByPrefix(prefix, set(test.value))); got != test.want {
-				t.Errorf("%s, by prefix: got %q, want %q", name, got, test.want)
-			}
-		}
 	}
 }
 

@@ -115,10 +115,6 @@ func (all keyPatterns) match(name string) (prefix string, ok bool) {
 	return "", false
 }
 
-func (all keyPatterns) matchesPrefix(prefix string) bool {
-	return slices.ContainsFunc(all, func(p keyPattern) bool { return p.matchesPrefix(prefix) })
-}
-
 // union returns a new list without duplicates.
 func (all keyPatterns) union(more keyPatterns) keyPatterns {
 	all = slices.Clip(all)

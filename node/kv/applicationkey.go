@@ -16,7 +16,6 @@ import (
 type authenticatedApp struct {
 	service *Service
 	name    string // of the application
-	salt    [32]byte
 	call    contract.Call
 	hash    session.KeyHash
 	address []byte // the client's IP address, encoded as in log commands
@@ -34,7 +33,7 @@ func (k *authenticatedApp) Authorized() bool { return k.service.fsm.AppSettingsB
 
 // Listen implements contract.Keyspace.
 func (k *authenticatedApp) Listen(f func(contract.KeyspaceEvent)) (stop func()) {
-	return k.service.fsm.AddKeyspaceListener(k.name, fsm.KeyspaceListener{Receive: f, KeyName: k.decodeKeyForClient})
+	return k.service.fsm.AddKeyspaceListener(k.name, fsm.KeyspaceListener{Receive: f})
 }
 
 func (k *authenticatedApp) fsmKeyspaceAccess(nowMS int64) fsm.LocalRunOptions {

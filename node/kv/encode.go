@@ -17,8 +17,8 @@ const maxTransactionBytes = 8<<20 + 256<<10
 
 const errTransactionTooLarge keyspace.Error = keyspace.CodeTooLarge + " the command or transaction exceeds 8 MiB"
 
-// commandEncoder turns commands into operations of the log. It hashes the names of session keys, so that they never
-// leave this node, and parses their values, so that no parser is part of the log format.
+// commandEncoder turns commands into operations of the log. It marks the session keys and parses their values, so that
+// no profile or parser is part of the log format.
 type commandEncoder struct {
 	*authenticatedApp
 	*sessionKeyClassifier
@@ -37,18 +37,6 @@ func (k *authenticatedApp) newEncoder(loaded []*fsmpb.LoadedSession) (commandEnc
 	}
 	c, err := k.service.classifierOf(settings)
 	return commandEncoder{authenticatedApp: k, sessionKeyClassifier: c, loaded: loaded}, err
-}
-
-// encodeKey encodes the name of a key.
-func (e *commandEncoder) encodeKey(name string) (key string, isSession bool) {
-	if key, ok := e.parseSessionHandle(name); ok {
-		return key, true
-	}
-	prefix, isSession := e.MatchSessionKey(name)
-	if !isSession {
-		return fsm.EncodePlainKey(name), false
-	}
-	return fsm.EncodeSessionKey(fsm.HashKeyName(&e.settings.Salt, name), prefix), true
 }
 
 // encodeTransactionHeader returns a transaction without its operations.
@@ -88,14 +76,12 @@ func (e *commandEncoder) encodeOperation(c contract.Command) (*fsmpb.Operation, 
 		if slices.ContainsFunc(c.Args, func(arg string) bool { return len(arg) > limit }) {
 			return nil, fsm.ErrValueTooLarge(limit)
 		}
-		if err := e.encodeKeys(op, command, c.Args); err != nil {
+		if err := e.classifyKeys(op, command, c.Args); err != nil {
 			return nil, err
 		}
 	}
 	for i, arg := range c.Args {
-		if op.Args[i] == nil {
-			op.Args[i] = []byte(arg)
-		}
+		op.Args[i] = []byte(arg)
 	}
 	const framing = 8 // the tag, the length and in_script
 	e.bytes += op.SizeVT() + framing
@@ -105,12 +91,15 @@ func (e *commandEncoder) encodeOperation(c contract.Command) (*fsmpb.Operation, 
 	return op, nil
 }
 
-// encodeKeys returns a frameworkDetectedError if a value reveals the application's framework.
-func (e *commandEncoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Command, args []string) error {
+// classifyKeys adds the session keys and their owners to op. It returns a frameworkDetectedError if a value reveals the
+// application's framework.
+func (e *commandEncoder) classifyKeys(op *fsmpb.Operation, command *keyspace.Command, args []string) error {
 	p := e.Profile()
 	for _, i := range command.KeyIndexes(args) {
-		key, isSession := e.encodeKey(args[i])
-		op.Args[i] = []byte(key)
+		_, isSession := e.MatchSessionKey(args[i])
+		if isSession {
+			op.SessionKeys = append(op.SessionKeys, uint32(i))
+		}
 		content, written := profile.ContentFromCommand(command.Name, args[i:])
 		if written && p == nil {
 			if err := e.detectFramework(args[i], content); err != nil {
@@ -127,7 +116,7 @@ func (e *commandEncoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Comma
 		hint.Arg = uint32(i)
 		op.Hints = append(op.Hints, hint)
 		if p != nil && p.OwnConnection {
-			hint.LoadedSeq = e.seqOfPreviouslyReadSession(op.Db, key)
+			hint.LoadedSeq = e.seqOfPreviouslyReadSession(op.Db, args[i])
 		}
 	}
 	return nil
@@ -147,10 +136,10 @@ func (e *commandEncoder) detectFramework(name string, content profile.RedisKeyCo
 	return frameworkDetectedError{e.settings, detected.Name}
 }
 
-func (e *commandEncoder) seqOfPreviouslyReadSession(db uint32, key string) uint64 {
-	_, hash, _ := fsm.ParseKey(key)
+func (e *commandEncoder) seqOfPreviouslyReadSession(db uint32, name string) uint64 {
+	fingerprint := e.settings.KeyFingerprint(name)
 	for _, l := range e.loaded {
-		if l.Db == db && l.Fingerprint == fsm.KeyFingerprint(hash) {
+		if l.Db == db && l.Fingerprint == fingerprint {
 			return l.Seq
 		}
 	}

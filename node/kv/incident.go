@@ -72,9 +72,6 @@ func (k *authenticatedApp) reportTransactionIncidents(t contract.Transaction, ou
 	if len(t.Commands) == 1 {
 		name = t.Commands[0].Name
 	}
-	if out.HiddenPattern {
-		k.Report(session.IncidentHiddenPattern, name)
-	}
 	if errors.Is(out.Err, fairqueue.ErrShed) {
 		k.Report(session.IncidentOverloaded, name)
 		k.service.core.CountShed(k.owner())

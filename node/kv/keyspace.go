@@ -43,9 +43,6 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction
 		if errors.Is(out.Err, fsm.ErrFlushTooLarge) || errors.Is(out.Err, fsm.ErrTooMuchWork) {
 			out = c.deleteInBatches(context.WithoutCancel(ctx), pipeline[i], out)
 		}
-		for j := range out.Replies {
-			c.decodeKeyNamesInReply(&out.Replies[j], pipeline[i].Commands[j])
-		}
 		c.rememberSessionsRead(out.Loaded)
 		c.reportTransactionIncidents(pipeline[i], out)
 		results[i] = out.TransactionResult
@@ -230,13 +227,11 @@ func (k *authenticatedApp) runOperations(ctx context.Context, ops ...*fsmpb.Oper
 
 // Watch implements contract.Keyspace.
 func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]contract.WatchedKey, error) {
-	e, err := c.newEncoder(nil)
-	if err != nil {
+	if err := c.service.core.CheckNotMigrating(); err != nil {
 		return nil, err
 	}
 	watches, ops := make([]contract.WatchedKey, len(keys)), make([]*fsmpb.Operation, len(keys))
-	for i, name := range keys {
-		key, _ := e.encodeKey(name)
+	for i, key := range keys {
 		watches[i] = contract.WatchedKey{DB: db, Key: key}
 		ops[i] = &fsmpb.Operation{Db: uint32(db), Name: fsm.OpWatch, Args: [][]byte{[]byte(key)}}
 	}

@@ -62,6 +62,6 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 // client's address as the log encodes it.
 func (s *Service) OpenKeyspace(application *fsm.AppSettings, call contract.Call, address []byte) contract.Keyspace {
 	return &connKeyspace{authenticatedApp: &authenticatedApp{
-		service: s, name: application.Name, salt: application.Salt, call: call, hash: call.Key.Hash(), address: address,
+		service: s, name: application.Name, call: call, hash: call.Key.Hash(), address: address,
 	}}
 }

@@ -74,7 +74,7 @@ func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
 		err, batch = s.submitReclassificationBatch(c.settings.Name, batch, &incomplete), nil
 	}
 	s.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
-		if p := c.detectProfile(k); p != nil {
+		if p := c.DetectProfile(k.Name, profile.ContentFromValue(k.Value)); p != nil {
 			detected = p.Name
 		} else if op := c.operationToReclassifyKey(k); op != nil {
 			tx := &fsmpb.Transaction{Operations: []*fsmpb.Operation{op}, Generation: c.settings.Generation}
@@ -95,37 +95,22 @@ func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
 	return s.submitFrameworkClassification(context.Background(), c.settings, detected)
 }
 
-func (c *sessionKeyClassifier) detectProfile(k fsm.KeyInfo) *profile.Profile {
-	name, _, isSession := fsm.ParseKey(k.Key)
-	switch {
-	case c.Profile() != nil:
-		return nil
-	case isSession:
-		return c.DetectProfileByPrefix(name, profile.ContentFromValue(k.Value))
-	}
-	return c.DetectProfile(name, profile.ContentFromValue(k.Value))
-}
-
 // operationToReclassifyKey returns the operation that updates a key's session status and owner for the current profile,
-// or nil if nothing changes. A session never becomes a plain key, because only a hash of its name is stored.
+// or nil if nothing changes. A session never becomes a plain key, so that it can still be revoked.
 func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Operation {
-	key := k.Key
-	name, _, wasSession := fsm.ParseKey(key)
-	if wasSession && c.Profile() == nil && c.settings.UserField != session.NoUserField {
+	if k.IsSession && c.Profile() == nil && c.settings.UserField != session.NoUserField {
 		return nil // keep the session's owner until the application has a profile again
 	}
-	if !wasSession {
-		prefix, isSession := c.MatchSessionKey(name)
-		if !isSession || k.Value.Size() > 2*contract.MaxApplicationValueBytes {
+	if !k.IsSession {
+		if _, matches := c.MatchSessionKey(k.Name); !matches || k.Value.Size() > 2*contract.MaxApplicationValueBytes {
 			return nil
 		}
-		key = fsm.EncodeSessionKey(fsm.HashKeyName(&c.settings.Salt, name), prefix)
 	}
 	hint := c.ownerHint(c.ExtractOwner(profile.ContentFromValue(k.Value)))
-	if wasSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
+	if k.IsSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
 		return nil
 	}
-	return k.ConvertToSessionOperation(key, hint)
+	return k.ConvertToSessionOperation(hint)
 }
 
 // submitReclassificationBatch submits a batch of reclassification operations. It sets *incomplete if a key could not be

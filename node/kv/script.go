@@ -99,7 +99,6 @@ func (r *scriptExecution) runDataCommand(
 	if r.err != nil {
 		return keyspace.ErrorReply(r.err)
 	}
-	r.decodeKeyNamesInReply(&reply, c)
 	return reply
 }
 

@@ -244,20 +244,20 @@ func listsOfValues(e *env) {
 		one.set(fmt.Sprint(i), fmt.Sprint(i), "")
 	}
 	one.do("set", "plain", "p")
-	var handles []string
+	var names []string
 	for cursor, more := "0", true; more; more = cursor != "0" {
 		page := other.do("scan", cursor, "match", "sess:*")
 		for _, key := range page.Elems[1].Elems {
-			handles = append(handles, key.Str)
+			names = append(names, key.Str)
 		}
 		cursor = page.Elems[0].Str
 	}
-	if len(handles) != sessions {
-		e.Fatalf("got %d keys", len(handles))
+	if len(names) != sessions {
+		e.Fatalf("got %d keys", len(names))
 	}
-	one.want("by its handle", strings.TrimPrefix(handles[7], "sess:"), "7")
+	one.want("by its listed name", strings.TrimPrefix(names[7], "sess:"), "7")
 	other.expect("26", "dbsize")
-	one.expect("25", append([]string{"del"}, handles...)...)
+	one.expect("25", append([]string{"del"}, names...)...)
 	other.expect(`["plain"]`, "keys", "*")
 }
 

@@ -91,7 +91,7 @@ func (w *Writer) writeRESP2(r keyspace.Reply) {
 		w.writeLine("-", lineBreaks.Replace(r.Str))
 	case keyspace.KindInt, keyspace.KindBool:
 		w.writeInt(":", r.Int)
-	case keyspace.KindBulk, keyspace.KindKey, keyspace.KindDouble, keyspace.KindBigNumber:
+	case keyspace.KindBulk, keyspace.KindDouble, keyspace.KindBigNumber:
 		w.writeBulk("$", r.Str)
 	case keyspace.KindVerbatim:
 		w.writeBulk("$", r.Str[len("txt:"):])

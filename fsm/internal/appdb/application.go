@@ -23,7 +23,7 @@ const SaltBytes = 32
 // Settings is what a node needs to prepare the commands of an application. It is immutable.
 type Settings struct {
 	session.Application                 // without Sessions and Usage
-	Salt                [SaltBytes]byte // see HashKeyName
+	Salt                [SaltBytes]byte // see Settings.key
 	Generation          uint64          // for fsmpb.Transaction and fsmpb.Classify
 	// the settings changed, and stored keys are still being reclassified as sessions or plain keys
 	Reclassifying bool
@@ -76,7 +76,7 @@ type Application struct {
 	expiries    [databaseCount]int64 // of the databases, as in Table.expiries
 	notifyFlags string               // keyspace.NotifySetting
 
-	groups                                     []GroupID
+	groups                                     [databaseCount]*group       // nil = the database has never had a session
 	evictionOrder                              *btree.BTreeG[evictionRank] // of its anonymous sessions
 	sessions, userSessions, unreadableSessions int
 	sessionBytes                               int64
@@ -139,9 +139,6 @@ func (t *Table) Configure(a *Application, to session.Application) {
 
 // Delete removes an application that has no sessions, with its plain keys.
 func (t *Table) Delete(a *Application) {
-	for _, id := range a.groups {
-		delete(t.groupIDs, t.groups[id].Location)
-	}
 	for db := range a.databases {
 		t.clearPlainKeys(a, db)
 	}

@@ -79,7 +79,7 @@ func (o *overlay) commitKey(k *txKey) {
 		t.updateTombstone(k.hash, (*tombstone).countAnonymousSessionSave)
 	}
 	if k.suppressed {
-		t.countIncident(o.app, session.IncidentStaleWrite, k.name, 1)
+		t.countIncident(o.app, session.IncidentStaleWrite, "", 1)
 	}
 	if !k.dirty {
 		if k.readRenewsSession() {

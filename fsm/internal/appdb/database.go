@@ -13,14 +13,17 @@ type database struct {
 	db int
 }
 
-func (d database) lookup(key string) *txKey { return d.loadKey(d.decodeKey(key)) }
-
-// decodeKey returns a meaningless key once the transaction has failed.
-func (d database) decodeKey(key string) decodedKey {
-	if d.Charge(lookupCost+keyspace.Work(len(key))*digestByteCost) != nil {
-		return decodedKey{}
+// lookup returns the transaction's view of a key, or a meaningless key once the transaction has failed. An existing key
+// stays a plain key or a session, as it is stored. A missing one is what the running operation says.
+func (d database) lookup(name string) *txKey {
+	if d.Charge(lookupCost+keyspace.Work(len(name))*digestByteCost) != nil {
+		return &txKey{}
 	}
-	return d.app.settings.decodeKey(d.db, key)
+	k := d.loadKey(d.app.settings.key(d.db, name))
+	if k.Value == nil {
+		k.isSession = k.isSelectable() && d.isSessionKey(name)
+	}
+	return k
 }
 
 // DB implements keyspace.Tx.
@@ -41,8 +44,7 @@ func (d database) Get(key string) keyspace.Entry {
 
 // Put implements keyspace.Tx.
 func (d database) Put(key string, e keyspace.Entry) {
-	decoded := d.decodeKey(key)
-	k := d.loadKey(decoded)
+	k := d.lookup(key)
 	if e.Value == nil {
 		k.clear()
 		return
@@ -51,13 +53,13 @@ func (d database) Put(key string, e keyspace.Entry) {
 		d.fail(ErrValueTooLarge(d.maxValueBytes))
 	}
 	hint := d.nextOwnerHint(key)
-	hasHint := hint != nil && decoded.isSession
+	hasHint := hint != nil && k.isSelectable()
 	switch {
 	case hasHint && d.isStaleWrite(k, hint):
 		k.suppressed = true
 		return
 	case hasHint && !hint.Partial:
-		k.setOwner(decoded, hint)
+		k.setOwner(hint)
 	case d.source != nil && d.source != k: // as in COPY and MOVE
 		k.owner, k.unreadable = d.source.owner, d.source.hasUnknownOwner()
 	}
@@ -115,8 +117,8 @@ func (d database) Notify(class keyspace.NotifyClass, name, key string) {
 // Len implements keyspace.Tx. As in Redis, it includes expired keys that await removal.
 func (d database) Len() (n int) {
 	d.markScanned()
-	if d.Charge(groupsCost) == nil && !d.flushed[d.db] {
-		n = d.t.databaseUsage(d.app, d.db).Keys
+	if !d.flushed[d.db] {
+		n = d.app.databaseUsage(d.db).Keys
 	}
 	d.charge(keyspace.Work(len(d.keys)) * stepCost)
 	for _, k := range d.keys {
@@ -166,7 +168,7 @@ func (d database) Flush() {
 func (d database) deleteSessions() (more bool) {
 	wasFlushed := d.flushed[d.db]
 	d.flushed[d.db] = true // so that loadKey skips the values
-	seqs := d.sessionSeqsFrom(0, maxFlushedSessions+1, func(string) bool { return true })
+	seqs := d.sessionSeqsFrom(0, maxFlushedSessions+1)
 	if d.Charge(keyspace.Work(len(seqs))*sessionScanCost) != nil {
 		return false
 	}

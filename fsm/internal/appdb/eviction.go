@@ -93,7 +93,7 @@ func (a *Application) EvictionOrder() iter.Seq[uint64] {
 func (o *overlay) evictAnonymousSession() bool {
 	var victim SessionRef
 	for seq := range o.app.EvictionOrder() {
-		if s := o.t.sessions.BySeq(seq); !o.protectsKey(o.t.keyOf(s).keyID) {
+		if s := o.t.sessions.BySeq(seq); !o.protectsKey(o.t.idOf(s)) {
 			victim = s.Ref
 			break
 		}

@@ -21,7 +21,6 @@ type event struct {
 // Listener receives the events of an application on the applying goroutine, with the state locked.
 type Listener struct {
 	Receive func(contract.KeyspaceEvent)
-	KeyName func(key string) string // converts an encoded key for the client
 }
 
 // Listeners maps the name of an application to its listeners at this node. It is not replicated, and outlives a
@@ -65,12 +64,12 @@ func (t *Table) emit(a *Application, e event) {
 			l.Receive(contract.KeyspaceEvent{Channel: e.channel, Message: e.message})
 			continue
 		}
-		key, db := l.KeyName(e.key), "@"+strconv.Itoa(e.db)+"__:"
+		db := "@" + strconv.Itoa(e.db) + "__:"
 		if strings.Contains(a.notifyFlags, "K") {
-			l.Receive(contract.KeyspaceEvent{Channel: "__keyspace" + db + key, Message: e.name})
+			l.Receive(contract.KeyspaceEvent{Channel: "__keyspace" + db + e.key, Message: e.name})
 		}
 		if strings.Contains(a.notifyFlags, "E") {
-			l.Receive(contract.KeyspaceEvent{Channel: "__keyevent" + db + e.name, Message: key})
+			l.Receive(contract.KeyspaceEvent{Channel: "__keyevent" + db + e.name, Message: e.key})
 		}
 	}
 }
@@ -81,15 +80,8 @@ func (o *overlay) emitEvents() {
 		o.t.emit(o.app, e)
 	}
 	for _, l := range o.t.listeners[o.app.settings.Name] {
-		wokeAll := false
 		for _, k := range o.keys {
-			switch {
-			case wokeAll || !k.dirty || !k.isSelectable() || k.Value == nil:
-			case !k.Value.Type().Blocking():
-			case k.isSession:
-				l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceReady, DB: k.db, AnyKey: true})
-				wokeAll = true
-			default:
+			if k.dirty && k.isSelectable() && k.Value != nil && k.Value.Type().Blocking() {
 				l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceReady, DB: k.db, Key: k.name})
 			}
 		}
@@ -97,7 +89,7 @@ func (o *overlay) emitEvents() {
 }
 
 // notifyRemoval reports a key that no Redis command has removed.
-func (t *Table) notifyRemoval(a *Application, key decodedKey, reason keyspace.NotifyClass) {
+func (t *Table) notifyRemoval(a *Application, key namedKey, reason keyspace.NotifyClass) {
 	if !key.isSelectable() || !a.isNotifyEnabled(reason) {
 		return
 	}
@@ -108,5 +100,5 @@ func (t *Table) notifyRemoval(a *Application, key decodedKey, reason keyspace.No
 	case keyspace.ClassEvicted:
 		name = "evicted"
 	}
-	t.emit(a, event{class: reason, name: name, db: key.db, key: key.encode()})
+	t.emit(a, event{class: reason, name: name, db: key.db, key: key.name})
 }

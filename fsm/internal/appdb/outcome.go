@@ -6,20 +6,17 @@ import (
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
-// Outcome is the result of a transaction. Its replies have encoded keys.
+// Outcome is the result of a transaction.
 type Outcome struct {
 	contract.TransactionResult
 	// Conflict means that the transaction had no effect, because the data that a script read has changed, or another
 	// transaction has reserved the keys.
-	Conflict      bool
-	HiddenPattern bool                   // see session.IncidentHiddenPattern
-	Loaded        []*fsmpb.LoadedSession // the first few session keys that were read
+	Conflict bool
+	Loaded   []*fsmpb.LoadedSession // the first few session keys that were read
 }
 
 func (o Outcome) toProto() *fsmpb.Outcome {
-	out := &fsmpb.Outcome{
-		Replies: repliesToProto(o.Replies), Aborted: o.Aborted, HiddenPattern: o.HiddenPattern, Loaded: o.Loaded,
-	}
+	out := &fsmpb.Outcome{Replies: repliesToProto(o.Replies), Aborted: o.Aborted, Loaded: o.Loaded}
 	if o.Err != nil {
 		out.Error = o.Err.Error()
 	}
@@ -28,7 +25,7 @@ func (o Outcome) toProto() *fsmpb.Outcome {
 
 // OutcomeFromProto converts an outcome from the log.
 func OutcomeFromProto(o *fsmpb.Outcome) Outcome {
-	out := Outcome{HiddenPattern: o.HiddenPattern, Loaded: o.Loaded}
+	out := Outcome{Loaded: o.Loaded}
 	out.Replies = repliesFromProto(o.Replies)
 	out.Aborted = o.Aborted
 	if o.Error != "" {

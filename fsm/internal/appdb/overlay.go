@@ -34,11 +34,10 @@ type overlay struct {
 	flushed [databaseCount]bool
 	events  []event
 
-	scanned       bool // a command depends on the set of all keys
-	hiddenPattern bool
-	needsClock    bool // a key has expired, but the replicated clock does not show that yet
-	lateLoad      bool // a key was loaded after the first operation began
-	needsLog      bool // must go through the log even if it changed no key and emitted no event
+	scanned    bool // a command depends on the set of all keys
+	needsClock bool // a key has expired, but the replicated clock does not show that yet
+	lateLoad   bool // a key was loaded after the first operation began
+	needsLog   bool // must go through the log even if it changed no key and emitted no event
 
 	txState
 }
@@ -58,18 +57,20 @@ type txState struct {
 
 // operationState describes the running operation.
 type operationState struct {
-	op      *fsmpb.Operation
-	command *keyspace.Command // nil for an internal operation
-	args    []string
-	hints   []*fsmpb.OwnerHint // that it has not used yet
-	source  *txKey             // the first existing key that it has read
+	op          *fsmpb.Operation
+	command     *keyspace.Command // nil for an internal operation
+	args        []string
+	hints       []*fsmpb.OwnerHint // that it has not used yet
+	sessionKeys map[string]bool    // the names of op.SessionKeys, if there are many; see isSessionKey
+	source      *txKey             // the first existing key that it has read
 }
 
 // txKey is a key as the transaction sees it.
 type txKey struct {
-	decodedKey
+	namedKey
 	keyspace.Entry
-	dirty bool
+	isSession bool // otherwise it is a plain key
+	dirty     bool
 
 	// The key's stored content before the transaction: a plain key (item) or a session. At most one is set.
 	item    *kvstore.Item
@@ -144,13 +145,12 @@ func (o *overlay) accessedKey(id keyID) *txKey {
 	return nil
 }
 
-// loadKey returns the transaction's view of a key, loading it at the first access. An existing key stays a plain key or
-// a session, as it is stored.
-func (o *overlay) loadKey(key decodedKey) *txKey {
+// loadKey returns the transaction's view of a key, loading it at the first access.
+func (o *overlay) loadKey(key namedKey) *txKey {
 	if k := o.accessedKey(key.keyID); k != nil {
 		return k
 	}
-	k := &txKey{decodedKey: key}
+	k := &txKey{namedKey: key}
 	const keyBytes = 256 // the size of a txKey
 	if o.Charge(loadCost) != nil || o.Reserve(keyBytes) != nil {
 		return k
@@ -158,7 +158,6 @@ func (o *overlay) loadKey(key decodedKey) *txKey {
 	o.lateLoad = o.op != nil
 	if it := o.app.databases[k.db].Get(k.hash); it != nil && !o.isExpired(it) {
 		k.item, k.Entry = it, it.Entry
-		k.name, k.isSession = it.Name, false
 	} else if k.isSelectable() {
 		o.loadSession(k)
 	}

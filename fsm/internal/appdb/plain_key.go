@@ -57,12 +57,12 @@ func (t *Table) databaseChanged(a *Application, db int) {
 
 // internalKey returns a key of a database that clients cannot select, or nil.
 func (a *Application) internalKey(db int, name string) *kvstore.Item {
-	return a.databases[db].Get(a.settings.decodeKey(db, name).hash)
+	return a.databases[db].Get(a.settings.key(db, name).hash)
 }
 
 // putInternalKey writes a key without a TTL to a database that clients cannot select. A nil value deletes it.
 func (t *Table) putInternalKey(a *Application, db int, name string, value keyspace.Value) {
-	hash := a.settings.decodeKey(db, name).hash
+	hash := a.settings.key(db, name).hash
 	t.putPlainKey(a, db, &kvstore.Item{Hash: hash, Name: name, Entry: keyspace.Entry{Value: value}})
 }
 
@@ -86,7 +86,7 @@ func stringValue(it *kvstore.Item) string {
 // removePlainKey removes a key that has expired or is evicted.
 func (t *Table) removePlainKey(a *Application, db int, it *kvstore.Item, reason keyspace.NotifyClass) {
 	t.deletePlainKey(a, db, it.Hash)
-	t.notifyRemoval(a, decodedKey{keyID: keyID{db: db}, name: it.Name}, reason)
+	t.notifyRemoval(a, namedKey{keyID: keyID{db: db}, name: it.Name}, reason)
 }
 
 // NextExpiryMS returns the earliest time at which a plain key has expired, or false if none has a TTL.

@@ -106,7 +106,7 @@ func (o *overlay) memoryGrowth() (data, total int64) {
 		case !k.dirty:
 			continue
 		case k.Value != nil && k.isSession:
-			bytes[k.db] += sessionSize(len(k.blob))
+			bytes[k.db] += sessionSize(len(k.name), len(k.blob))
 		case k.Value != nil:
 			bytes[k.db] += (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size()
 		}
@@ -158,13 +158,11 @@ func (o *overlay) reserveMemory() error {
 	return nil
 }
 
-func (t *Table) databaseUsage(a *Application, db int) session.DatabaseUsage {
+func (a *Application) databaseUsage(db int) session.DatabaseUsage {
 	u := session.DatabaseUsage{Keys: a.databases[db].Len, Expiring: a.databases[db].Expiring}
-	for _, id := range a.groups {
-		if g := t.groups[id]; g.DB == db {
-			u.Keys += g.sessions.Len()
-			u.Expiring += g.expiring
-		}
+	if g := a.groups[db]; g != nil {
+		u.Keys += g.sessions.Len()
+		u.Expiring += g.expiring
 	}
 	return u
 }
@@ -192,7 +190,7 @@ func (t *Table) describe(use memoryUse, a *Application) session.Application {
 	}
 	for db := range keyspace.Databases {
 		out.Usage.PlainKeys += a.databases[db].Len
-		out.Usage.Databases[db] = t.databaseUsage(a, db)
+		out.Usage.Databases[db] = a.databaseUsage(db)
 	}
 	return out
 }

@@ -38,7 +38,8 @@ func (t *Table) FinishReclassifying(a *Application) {
 // KeyInfo is a stored key.
 type KeyInfo struct {
 	DB         int
-	Key        string // encoded
+	Name       string
+	IsSession  bool
 	Value      keyspace.Value
 	Owner      string // "" = none
 	Unreadable bool
@@ -47,22 +48,22 @@ type KeyInfo struct {
 // keysPerPage bounds how long ScanKeys holds the state's lock.
 const keysPerPage = 64
 
-// ScanKeys returns a page of a database's encoded keys and the next cursor, like SCAN.
+// ScanKeys returns a page of a database's key names and the next cursor, like SCAN.
 func (t *Table) ScanKeys(a *Application, db int, cursor uint64) (keys []string, next uint64) {
 	keys, next, _ = database{t.newView(a), db}.Scan(cursor, keysPerPage, "*", keyspace.TypeNone)
 	return keys, next
 }
 
-// KeyInfo reads an encoded key. The Value is nil if the key does not exist.
-func (t *Table) KeyInfo(a *Application, db int, key string) KeyInfo {
-	k := database{t.newView(a), db}.lookup(key)
-	return KeyInfo{DB: db, Key: key, Value: k.Value, Owner: k.owner, Unreadable: k.unreadable}
+// KeyInfo reads a key. The Value is nil if the key does not exist.
+func (t *Table) KeyInfo(a *Application, db int, name string) KeyInfo {
+	k := database{t.newView(a), db}.lookup(name)
+	return KeyInfo{DB: db, Name: name, IsSession: k.isSession, Value: k.Value, Owner: k.owner, Unreadable: k.unreadable}
 }
 
-// ConvertToSessionOperation returns the operation that converts the key into the given session key, owned by the user
-// that hint names. The operation replies 0 if the value has changed since k was read.
-func (k KeyInfo) ConvertToSessionOperation(sessionKey string, hint *fsmpb.OwnerHint) *fsmpb.Operation {
-	args := [][]byte{[]byte(sessionKey), []byte(valueDigest(k.Value))}
+// ConvertToSessionOperation returns the operation that makes the key a session, owned by the user that hint
+// names. The operation replies 0 if the value has changed since k was read.
+func (k KeyInfo) ConvertToSessionOperation(hint *fsmpb.OwnerHint) *fsmpb.Operation {
+	args := [][]byte{[]byte(k.Name), []byte(valueDigest(k.Value))}
 	return &fsmpb.Operation{Db: uint32(k.DB), Name: opReclassify, Args: args, Hints: []*fsmpb.OwnerHint{hint}}
 }
 
@@ -77,17 +78,16 @@ func valueDigest(v keyspace.Value) string {
 
 // reclassify implements opReclassify.
 func (d database) reclassify(key, digest string, hint *fsmpb.OwnerHint) keyspace.Reply {
-	decoded := d.decodeKey(key)
-	k := d.loadKey(decoded)
+	k := d.lookup(key)
 	switch {
-	case k.Value == nil || !decoded.isSession || d.Charge(digestCost(k.Value)) != nil:
+	case k.Value == nil || !k.isSelectable() || d.Charge(digestCost(k.Value)) != nil:
 	case valueDigest(k.Value) != digest:
 		return keyspace.Int(0)
 	case d.checkOwner(k, hint.Owner) != nil:
 		// The user was revoked or disabled while this key was not yet recognized as a session, so delete it.
 		k.clear()
 	default:
-		k.setOwner(decoded, hint)
+		k.setOwner(hint)
 		k.dirty = true
 	}
 	return keyspace.Int(1)

@@ -142,7 +142,7 @@ func (t *Table) setImportedName(k importedKey, name []byte) *session.Error {
 		return check.KeyHash("name", name)
 	}
 	k.item.Name = string(name)
-	k.item.Hash = hashForDatabase(HashKeyName(&k.app.settings.Salt, k.item.Name), k.db)
+	k.item.Hash = k.app.settings.key(k.db, k.item.Name).hash
 	s, taken := t.sessions.ByKey(k.item.Hash)
 	return check.That("name", s.Ref == 0 && !taken, "is also that of a session key")
 }
@@ -162,18 +162,19 @@ func appendElements(to keyspace.Value, m *fsmpb.StoredKey) (keyspace.Value, *ses
 	return value, nil
 }
 
-// CheckValueRecord validates the value of a stored session with the given key.
-func (t *Table) CheckValueRecord(m *fsmpb.StoredValue, key session.KeyHash) *session.Error {
+// CheckValueRecord validates the name and the value of a stored session key, and returns the hash of its name.
+func (t *Table) CheckValueRecord(m *fsmpb.StoredValue) (key session.KeyHash, _ *session.Error) {
 	a := t.Find(m.Application)
 	switch {
 	case a == nil:
-		return session.Invalid("application", "does not exist")
+		return key, session.Invalid("application", "does not exist")
 	case m.Database >= keyspace.Databases:
-		return session.Invalid("prefix", "is in database %d, which clients cannot select", m.Database)
+		return key, session.Invalid("database", "is %d, which clients cannot select", m.Database)
 	}
-	return cmp.Or(
-		check.LenRange("prefix", m.Prefix, 0, contract.MaxPrefixBytes),
+	key = a.settings.key(int(m.Database), string(m.Name)).hash
+	return key, cmp.Or(
+		check.LenRange("name", m.Name, 0, maxKeyBytes),
+		check.That("name", a.databases[m.Database].Get(key) == nil, "is also that of a plain key"),
 		check.That("value", isValidValue(m.Value), "is malformed or too large"),
-		check.That("key_hash", a.databases[m.Database].Get(key) == nil, "is also that of a plain key"),
 	)
 }

@@ -2,8 +2,6 @@ package appdb
 
 import (
 	"encoding/binary"
-	"slices"
-	"strings"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
@@ -21,8 +19,8 @@ type keyScan struct {
 	pattern string
 	only    keyspace.Type // TypeNone = all types
 
-	left       int          // keys to examine during this hold of the lock
-	candidates []decodedKey // examined keys that exist and have the type
+	left       int        // keys to examine during this hold of the lock
+	candidates []namedKey // examined keys that exist and have the type
 	page       []string
 }
 
@@ -55,7 +53,7 @@ func (sc *keyScan) examine(cursor uint64, count int) uint64 {
 	}
 	for _, k := range sc.keys {
 		if k.db == sc.db && !k.isStored() && sc.Charge(scanCost) == nil {
-			sc.visit(k.decodedKey, keyspace.TypeNone)
+			sc.visit(k.namedKey, keyspace.TypeNone)
 		}
 	}
 	return 0
@@ -73,7 +71,7 @@ func (sc *keyScan) scanPlainKeys(cursor uint64) (next uint64) {
 		sc.left--
 		sc.charge(scanCost)
 		if !sc.isExpired(it) {
-			sc.visit(decodedKey{keyID: keyID{sc.db, it.Hash}, name: it.Name}, it.Value.Type())
+			sc.visit(namedKey{keyID: keyID{sc.db, it.Hash}, name: it.Name}, it.Value.Type())
 		}
 	}
 	return firstSessionCursor
@@ -81,46 +79,37 @@ func (sc *keyScan) scanPlainKeys(cursor uint64) (next uint64) {
 
 func (sc *keyScan) scanSessions(fromSeq uint64) (next uint64) {
 	count := max(sc.left, 0)
-	for i, seq := range sc.sessionSeqsFrom(fromSeq, count+1, sc.matchesSessions) {
+	for i, seq := range sc.sessionSeqsFrom(fromSeq, count+1) {
 		if i == count {
 			return firstSessionCursor + seq
 		}
 		sc.charge(sessionScanCost)
 		if s := sc.t.sessions.BySeq(seq); sc.t.sessions.IsActive(s.Ref) {
+			sc.charge(keyspace.CopyCost(len(s.Name)))
 			sc.visit(sc.t.keyOf(s), blobValueType(s.Value.FirstByte()))
 		}
 	}
 	return 0
 }
 
-// sessionSeqsFrom returns the n lowest sequence numbers, from a given one on, of sessions whose prefix is accepted.
-func (d database) sessionSeqsFrom(from uint64, n int, accept func(prefix string) bool) (seqs []uint64) {
-	if d.Charge(groupsCost) != nil {
+// sessionSeqsFrom returns the n lowest sequence numbers of the database's sessions, from a given one on.
+func (d database) sessionSeqsFrom(from uint64, n int) (seqs []uint64) {
+	if d.Charge(keyspace.Work(min(n, d.app.sessions))*stepCost) != nil {
 		return nil
 	}
-	for _, id := range d.app.groups {
-		g := d.t.groups[id]
-		if g.DB != d.db || g.sessions.Len() == 0 || !accept(g.Prefix) {
-			continue
-		}
-		if d.Charge(keyspace.Work(min(n, d.app.sessions))*mergeCost) != nil {
-			return nil
-		}
-		end := len(seqs) + n
+	if g := d.app.groups[d.db]; g != nil {
 		g.sessions.AscendGreaterOrEqual(from, func(seq uint64) bool {
 			seqs = append(seqs, seq)
-			return len(seqs) < end
+			return len(seqs) < n
 		})
-		slices.Sort(seqs)
-		seqs = seqs[:min(n, len(seqs))]
 	}
 	return seqs
 }
 
 // visit adds a key to the candidates if it qualifies. t is its type in the state.
-func (sc *keyScan) visit(key decodedKey, t keyspace.Type) {
+func (sc *keyScan) visit(key namedKey, t keyspace.Type) {
 	if k := sc.accessedKey(key.keyID); k != nil && k.Value != nil {
-		key, t = k.decodedKey, k.Value.Type()
+		key, t = k.namedKey, k.Value.Type()
 	} else if k != nil || sc.flushed[sc.db] {
 		t = keyspace.TypeNone
 	}
@@ -132,38 +121,15 @@ func (sc *keyScan) visit(key decodedKey, t keyspace.Type) {
 // matchCandidates moves the matching candidates to the page, and drops the others.
 func (sc *keyScan) matchCandidates() {
 	for _, key := range sc.candidates {
-		if sc.err == nil && sc.matches(key) && sc.Reserve(keyspace.ElementBytes+len(key.name)) == nil {
+		if sc.err == nil && sc.matches(key.name) && sc.Reserve(keyspace.ElementBytes+len(key.name)) == nil {
 			sc.charge(keyspace.CopyCost(len(key.name)))
-			sc.page = append(sc.page, key.encode())
+			sc.page = append(sc.page, key.name)
 		}
 	}
 	sc.candidates = sc.candidates[:0]
 }
 
-func (sc *keyScan) matches(key decodedKey) bool {
-	if key.isSession {
-		return sc.matchesSessions(key.name)
-	}
-	return sc.matchesName(key.name)
-}
-
-func (sc *keyScan) matchesName(name string) bool {
+func (sc *keyScan) matches(name string) bool {
 	matches, err := keyspace.MatchMetered(sc.overlay, sc.pattern, name)
 	return matches && err == nil
-}
-
-// matchesSessions reports whether the SCAN pattern matches every key name that starts with prefix. Only the prefix of a
-// session's key is stored in clear, so it sets hiddenPattern if the result would depend on the rest of the name.
-func (sc *keyScan) matchesSessions(prefix string) bool {
-	if sc.Charge(lookupCost) != nil {
-		return false
-	}
-	if strings.HasSuffix(sc.pattern, "*") && sc.matchesName(prefix) {
-		return true
-	}
-	// Session ids contain no colon, which most patterns for other keys do.
-	if rest, ok := strings.CutPrefix(sc.pattern, prefix); ok || strings.HasPrefix(rest, "*") {
-		sc.hiddenPattern = sc.hiddenPattern || !strings.Contains(rest, ":")
-	}
-	return false
 }

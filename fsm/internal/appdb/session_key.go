@@ -56,10 +56,10 @@ func (o *overlay) loadSession(k *txKey) {
 	if !t.isAnonymous(s) {
 		k.owner = string(s.User)
 	}
-	k.decodedKey = t.keyOf(s)
+	k.isSession = true
 	k.unreadable = s.isUnreadable()
 	k.session = &loadedSession{
-		ref: s.Ref, seq: s.Seq, owner: k.owner, value: k.Value, size: sessionSize(s.Value.OriginalLen()), timer: s.Timer,
+		ref: s.Ref, seq: s.Seq, owner: k.owner, value: k.Value, size: s.size(), timer: s.Timer,
 		timers: t.sessions.Timers(s.Ref),
 	}
 	k.continues = k.session
@@ -113,13 +113,30 @@ func (k *txKey) readRenewsSession() bool {
 
 // setOwner turns k into a session key owned by the user that the node parsed from its value. If the value could not be
 // parsed, the session keeps its user.
-func (k *txKey) setOwner(key decodedKey, hint *fsmpb.OwnerHint) {
-	k.decodedKey = key
+func (k *txKey) setOwner(hint *fsmpb.OwnerHint) {
+	k.isSession = true
 	k.unreadable = hint.Unreadable
 	if !hint.Unreadable {
 		k.owner = hint.Owner
 		k.endsRequest = hint.Owner == "" && hint.SavesOncePerRead
 	}
+}
+
+// isSessionKey reports whether the node has marked a key of the running operation as a session key.
+func (o *overlay) isSessionKey(name string) bool {
+	indexes := o.op.GetSessionKeys()
+	if len(indexes) <= maxLinearKeys {
+		return slices.ContainsFunc(indexes, func(i uint32) bool { return int(i) < len(o.args) && o.args[i] == name })
+	}
+	if o.sessionKeys == nil {
+		o.sessionKeys = make(map[string]bool, len(indexes))
+		for _, i := range indexes {
+			if int(i) < len(o.args) {
+				o.sessionKeys[o.args[i]] = true
+			}
+		}
+	}
+	return o.sessionKeys[name]
 }
 
 // nextOwnerHint returns the current operation's next unused OwnerHint for key, or nil. A hint names the user that the
@@ -185,7 +202,7 @@ func (o *overlay) checkOwner(k *txKey, user string) error {
 
 // content returns what is stored for a key that validateSession has accepted.
 func (o *overlay) content(k *txKey) Content {
-	c := Content{Key: k.hash, Location: Location{o.app.settings.Name, k.db, k.name}, Value: k.blob}
+	c := Content{Key: k.hash, Name: k.name, Location: Location{o.app.settings.Name, k.db}, Value: k.blob}
 	switch {
 	case k.ExpireAt == 0:
 		c.Timer = Timer{UsedMS: o.t.env.ClockMS}

@@ -58,7 +58,8 @@ type Session struct {
 	Ref       SessionRef
 	Group     GroupID
 	Seq       uint64
-	Key       session.KeyHash
+	Key       session.KeyHash // see Settings.key
+	Name      []byte
 	User      []byte // the name of its user, or the application's AnonymousOwner
 	Value     compress.Value
 	CreatedMS int64
@@ -81,6 +82,7 @@ type Timers struct {
 // Content is what a transaction stores under a session key.
 type Content struct {
 	Key      session.KeyHash
+	Name     string
 	Location Location // see Table.EnsureGroup
 	Value    []byte   // uncompressed
 	Timer    Timer
@@ -132,7 +134,7 @@ func (t *Table) UnindexSession(s Session) {
 func (t *Table) adjustCounts(s Session, delta int) {
 	g := t.groups[s.Group]
 	g.app.sessions += delta
-	g.app.sessionBytes += int64(delta) * sessionSize(s.Value.OriginalLen())
+	g.app.sessionBytes += int64(delta) * s.size()
 	if !t.isAnonymous(s) {
 		g.app.userSessions += delta
 	}
@@ -177,7 +179,8 @@ func (t *Table) isAnonymous(s Session) bool {
 // isUnreadable reports whether the application's framework profile could not parse the value.
 func (s Session) isUnreadable() bool { return s.Value.FirstByte()&unreadableBit != 0 }
 
-func (t *Table) keyOf(s Session) decodedKey {
-	g := t.groups[s.Group]
-	return decodedKey{keyID: keyID{g.DB, s.Key}, name: g.Prefix, isSession: true}
-}
+func (s Session) size() int64 { return sessionSize(len(s.Name), s.Value.OriginalLen()) }
+
+func (t *Table) idOf(s Session) keyID { return keyID{t.groups[s.Group].DB, s.Key} }
+
+func (t *Table) keyOf(s Session) namedKey { return namedKey{keyID: t.idOf(s), name: string(s.Name)} }

@@ -28,8 +28,7 @@ type Table struct {
 	listeners Listeners
 
 	applications map[string]*Application // by name
-	groups       PrefixGroups
-	groupIDs     map[Location]GroupID
+	groups       Groups
 	expiries     *btree.BTreeG[databaseExpiry]
 	// Bans have their own map, so that long-lived bans and short-lived tombstones do not evict each other.
 	tombstones, bans *ttlmap.Map[tombstone]
@@ -49,7 +48,6 @@ func New(env *table.Env, sessions Sessions, budget Budget, listeners Listeners) 
 func (t *Table) reset() {
 	t.applications = map[string]*Application{}
 	t.groups = nil
-	t.groupIDs = map[Location]GroupID{}
 	t.expiries = btree.NewG(treeDegree, databaseExpiry.less)
 	t.tombstones = table.NewMap[tombstone](t.env, ttlmap.ByExpiry)
 }

@@ -109,7 +109,9 @@ func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) {
 	if o.validateSession(k) != nil {
 		return
 	}
-	t.sessions.Rewrite(s.Ref, Content{Key: s.Key, Location: t.groups.Location(s.Group), Value: k.blob, Timer: s.Timer})
+	t.sessions.Rewrite(s.Ref, Content{
+		Key: s.Key, Name: string(s.Name), Location: t.groups.Location(s.Group), Value: k.blob, Timer: s.Timer,
+	})
 }
 
 // stringOrField returns a string value or a field of a hash, and "" for other types and missing fields.

@@ -104,7 +104,6 @@ func (o *overlay) run() (out Outcome) {
 	if o.isScriptTimeStale() {
 		out.Conflict = true
 	}
-	out.HiddenPattern = o.hiddenPattern
 	out.Loaded = o.loadedSessions()
 	o.detachFromLargeSessions(out.Replies)
 	return out
@@ -135,7 +134,7 @@ func (o *overlay) loadedSessions() (all []*fsmpb.LoadedSession) {
 		if !k.read || !k.isSession || len(all) == maxLoaded {
 			continue
 		}
-		loaded := &fsmpb.LoadedSession{Db: uint32(k.db), Fingerprint: KeyFingerprint(k.hash)}
+		loaded := &fsmpb.LoadedSession{Db: uint32(k.db), Fingerprint: k.fingerprint()}
 		if k.session != nil {
 			loaded.Seq = k.session.seq
 		}

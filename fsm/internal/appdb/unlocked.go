@@ -83,7 +83,7 @@ func (o *overlay) withLock(f func()) {
 // preload loads all keys that the commands of tx name. It reports whether that took only one hold of the lock, so that
 // they describe one moment.
 func (o *overlay) preload(tx *fsmpb.Transaction) (oneMoment bool) {
-	var keys []decodedKey
+	var keys []namedKey
 	settings := o.app.settings
 	o.withoutLock(func() {
 		for _, op := range tx.Operations {
@@ -93,7 +93,7 @@ func (o *overlay) preload(tx *fsmpb.Transaction) (oneMoment bool) {
 			}
 			args := argumentsOf(op)
 			for _, i := range command.KeyIndexes(args) {
-				keys = append(keys, settings.decodeKey(int(op.Db), args[i]))
+				keys = append(keys, settings.key(int(op.Db), args[i]))
 			}
 		}
 	})

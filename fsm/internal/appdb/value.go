@@ -77,10 +77,12 @@ func isValidValue(blob []byte) bool {
 // it does not compress. That is the same on all nodes, and reveals nothing about the content.
 func ValueBytes(length int) int64 { return mem.BlobSize(length + compress.MaxGrowth) }
 
-// sessionOverhead is the accounted size of a session without its value: records, index entries and its user's record.
+// sessionOverhead is the accounted size of a session without its name and value: records, index entries and its user.
 const sessionOverhead = 512
 
-func sessionSize(blobLength int) int64 { return sessionOverhead + ValueBytes(blobLength) }
+func sessionSize(nameLength, blobLength int) int64 {
+	return sessionOverhead + int64(nameLength) + ValueBytes(blobLength)
+}
 
 // encodeNumbers returns a string value that holds numbers of 8 bytes each.
 func encodeNumbers(numbers ...uint64) keyspace.String {

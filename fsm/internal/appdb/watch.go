@@ -13,7 +13,7 @@ import (
 // watch implements OpWatch.
 func (d database) watch(key string) keyspace.Reply {
 	k := d.lookup(key)
-	marker := d.loadKey(decodedKey{keyID: keyID{watchDatabase, k.hash}})
+	marker := d.loadKey(namedKey{keyID: keyID{watchDatabase, k.hash}})
 	token, ok := marker.Value.(keyspace.String)
 	if !ok {
 		token = encodeNumbers(d.random().Uint64())

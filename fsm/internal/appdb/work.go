@@ -41,9 +41,7 @@ const (
 	sessionLoadCost   keyspace.Work = 1000 // in addition to loadCost
 	scanCost          keyspace.Work = 300  // examine a plain key
 	sessionScanCost   keyspace.Work = 600
-	mergeCost         keyspace.Work = 40   // sort the sequence number of a session among those of other prefixes
-	groupsCost        keyspace.Work = 3000 // pass the most prefix groups; their number differs between replicas
-	stepCost          keyspace.Work = 10   // pass an entry of a slice
+	stepCost          keyspace.Work = 10 // pass an entry of a slice
 	eventCost         keyspace.Work = 2000
 	plainCommitCost   keyspace.Work = 2500
 	sessionCommitCost keyspace.Work = 6000 // create, update or remove a session
@@ -91,7 +89,7 @@ func (o *overlay) Reserve(bytes int) error {
 
 // argumentsCost includes the copy that a command stores.
 func argumentsCost(op *fsmpb.Operation) keyspace.Work {
-	work := operationCost + keyspace.Work(len(op.Args)+len(op.Hints))*argumentCost
+	work := operationCost + keyspace.Work(len(op.Args)+len(op.SessionKeys)+len(op.Hints))*argumentCost
 	for _, arg := range op.Args {
 		work += 2 * keyspace.CopyCost(len(arg))
 	}
@@ -126,7 +124,8 @@ func (k *txKey) commitCost() (work keyspace.Work) {
 		return work + plainCommitCost + keyspace.CopyCost(len(k.name))
 	}
 	// Encoding costs less than decoding, but this way no session grows until it is too expensive to read.
-	return work + sessionCommitCost + valueCost(k.Value.Type(), keyspace.ElementCount(k.Value), k.Value.Size())
+	work += sessionCommitCost + keyspace.CopyCost(len(k.name))
+	return work + valueCost(k.Value.Type(), keyspace.ElementCount(k.Value), k.Value.Size())
 }
 
 // valueCost returns the cost of converting between a session's value and its compressed blob.

@@ -111,7 +111,7 @@ func Format(r keyspace.Reply) string {
 		return "-" + r.Str
 	case keyspace.KindInt:
 		return strconv.FormatInt(r.Int, 10)
-	case keyspace.KindBulk, keyspace.KindKey:
+	case keyspace.KindBulk:
 		return strconv.Quote(r.Str)
 	case keyspace.KindDouble:
 		return "double(" + r.Str + ")"

@@ -21,7 +21,7 @@ type Invocation struct {
 	RESP3 bool
 
 	// Call executes a command for redis.call, on the goroutine of Run. args starts with the command's name and may be
-	// retained. Errors are replies of KindError; KindKey must not occur. Run cannot interrupt Call.
+	// retained. Errors are replies of KindError. Run cannot interrupt Call.
 	Call func(args []string) keyspace.Reply
 
 	Limits Limits
