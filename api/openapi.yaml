@@ -1482,7 +1482,9 @@ paths:
           schema: {$ref: "#/components/schemas/RestoredSessions"}
         - name: extend
           in: query
-          description: Add the age of the backup to all session deadlines. Otherwise it counts as idle time.
+          description: |
+            Add the age of the backup to all session deadlines. Otherwise it counts as idle time, and a backup that is
+            dated in the future is rejected.
           schema: {type: boolean}
         - name: migration
           in: query

@@ -33,13 +33,13 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	}
 	if e.Epoch != term {
 		m.withWriteLock(func() { s.index = index })
-		return &ApplyResult{Index: index, ClockMS: s.ClockMS, Ignored: true}, nil
+		return &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset, Ignored: true}, nil
 	}
 	if err := s.staging.Assemble(e); err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	m.beginEntry(index, e.ClockMs)
-	out := &ApplyResult{Index: index, ClockMS: s.ClockMS}
+	m.beginEntry(index, e)
+	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}
 	out.Ended = m.removeEnded(cmp.Or(int(e.MaxRemovals), m.removalsPerEntry))
 	out.Batches = m.applyBatches(term, e.Batches, commands)
 	out.Events = s.events.take()
@@ -51,12 +51,16 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 }
 
 // beginEntry advances the index and the clock. After it the entry cannot fail.
-func (m *Machine) beginEntry(index uint64, clockMS int64) {
+func (m *Machine) beginEntry(index uint64, e *fsmpb.Entry) {
 	s := stateOf(m)
 	oldest, newest := s.snapshots.ActiveGenerationRange()
 	m.withWriteLock(func() {
 		s.index = index
-		s.ClockMS = max(s.ClockMS, clockMS)
+		s.ClockMS = max(s.ClockMS, e.ClockMs)
+		if e.WallOffsetMs != nil {
+			s.WallOffset = WallOffset(*e.WallOffsetMs)
+			m.publishSummary()
+		}
 		s.SnapshotGen = newest
 		s.effects = entryEffects{}
 		s.arena.SetActiveSnapshotRange(oldest, newest)
@@ -240,8 +244,9 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 
 // ApplyResult is the outcome of one entry. The caller owns it.
 type ApplyResult struct {
-	Index   uint64
-	ClockMS int64 // the replicated clock after the entry
+	Index      uint64
+	ClockMS    int64      // the replicated clock after the entry
+	WallOffset WallOffset // after the entry
 	// Ignored reports that the entry was proposed for a different Raft term than the one in which it was logged. It
 	// changed nothing, not even the clock.
 	Ignored bool

@@ -120,6 +120,7 @@ func (b *snapshotRestorer) restoreCounters(h *fsmpb.SnapshotHeader) *session.Err
 	}
 	b.index = h.Index
 	b.ClockMS = h.ClockMs
+	b.WallOffset = WallOffset(h.WallOffsetMs)
 	b.level = h.FormatLevel
 	b.history = h.History
 	b.lastSeq = h.LastSeq
@@ -128,6 +129,7 @@ func (b *snapshotRestorer) restoreCounters(h *fsmpb.SnapshotHeader) *session.Err
 	return cmp.Or(
 		check.Range("index", h.Index, 0, check.MaxCounter),
 		check.Time("clock_ms", h.ClockMs),
+		check.Range("wall_offset_ms", h.WallOffsetMs, -check.MaxClockMS, check.MaxClockMS),
 		check.Range("format_level", h.FormatLevel, 1, SupportedFormatLevel),
 		check.Range("history", h.History, 1, check.MaxCounter),
 		check.Range("last_seq", h.LastSeq, 0, check.MaxCounter),

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
@@ -25,6 +26,8 @@ type Snapshot interface {
 	Index() uint64
 	// ClockMS is the replicated clock at that entry.
 	ClockMS() int64
+	// Time is the wall clock at that entry.
+	Time() time.Time
 	// AccountCount is how many users with an account the snapshot holds.
 	AccountCount() int
 	// SessionCount returns how many sessions the snapshot holds, including expired ones.
@@ -82,7 +85,8 @@ func (m *Machine) Snapshot() Snapshot {
 // with the state, so later entries cannot change it.
 func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	h := &fsmpb.SnapshotHeader{
-		Index: s.index, ClockMs: s.ClockMS, FormatLevel: s.level, History: s.history,
+		Index: s.index, ClockMs: s.ClockMS, WallOffsetMs: int64(s.WallOffset),
+		FormatLevel: s.level, History: s.history,
 		LastSeq: s.sessions.lastSeq, UserSerial: s.users.serial, PurgeTurn: s.users.purgeTurn,
 		Cluster: s.encodeClusterConfig(), Migration: s.migration.encode(),
 	}
@@ -108,6 +112,9 @@ func (s *snapshot) Index() uint64 { return s.header.Index }
 
 // ClockMS implements Snapshot.
 func (s *snapshot) ClockMS() int64 { return s.header.ClockMs }
+
+// Time implements Snapshot.
+func (s *snapshot) Time() time.Time { return WallOffset(s.header.WallOffsetMs).Time(s.header.ClockMs) }
 
 // AccountCount implements Snapshot.
 func (s *snapshot) AccountCount() int { return s.accountCount }

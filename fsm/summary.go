@@ -2,14 +2,15 @@ package fsm
 
 import "github.com/hydrastore/hydrastore/session"
 
-// Summary is the part of the state that decides whether a node is ready.
+// Summary is the part of the state that can be read without the lock, such as what decides whether a node is ready.
 type Summary struct {
 	// RestoreGeneration is as in Machine.RestoreGeneration.
 	RestoreGeneration uint64
 	// Seeded is true once the default policy is stored.
 	Seeded bool
 	// Migration is as in Machine.MigrationStatus while the cluster is not open, and otherwise has only its phase.
-	Migration MigrationStatus
+	Migration  MigrationStatus
+	WallOffset WallOffset
 }
 
 // Summary returns the summary of the state after the last applied command. It takes no lock, so that a health check
@@ -22,7 +23,7 @@ func (m *Machine) publishSummary() {
 	_, policy := s.policies.find(session.DefaultPolicyName)
 	next := Summary{
 		RestoreGeneration: s.history, Seeded: policy != nil && policy.Version != 0,
-		Migration: MigrationStatus{Phase: PhaseOpen},
+		Migration: MigrationStatus{Phase: PhaseOpen}, WallOffset: s.WallOffset,
 	}
 	if !s.migration.isServing() {
 		next.Migration = s.migrationStatus()

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"time"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -28,7 +27,7 @@ func (s *state) userRecord(slot userSlot) UserRecord {
 			Roles: roleSets.domain[u.roles], Disabled: u.isDisabled(), HasPassword: u.password != 0,
 			MD5Login: u.allowsMD5Login(), UserInfo: s.users.accountInfo(u).decode(), Sites: decodeSites(s.arena.Get(u.sites)),
 			Sessions:  int(treap.size(roots[0]) + treap.size(roots[1])),
-			CreatedAt: time.UnixMilli(u.createdMS).UTC(), Version: u.version,
+			CreatedAt: s.WallOffset.Time(u.createdMS), Version: u.version,
 		},
 		PasswordHash: string(s.arena.Get(u.password)), Verifier: bytes.Clone(s.arena.Get(u.verifier)),
 		NoAccount: !u.hasAccount(),

@@ -49,7 +49,7 @@ func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (sessio
 	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
 		return session.HistoryPage{}, ctx.Err()
 	}
-	page, err := audit.ReadHistory(ctx, n.config.Audit.File, q)
+	page, err := audit.ReadHistory(ctx, n.config.Audit.File, q, n.fsm.WallOffset())
 	page.LeaderOnly = n.config.Audit.Nodes == audit.LeaderOnly
 	return page, err
 }

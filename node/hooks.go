@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
@@ -14,13 +15,13 @@ func (n *Node) raftLogHooks() raftlog.Hooks {
 		Applied: func(a *fsm.ApplyResult) {
 			n.Services.OnApply(a)
 			if n.audit != nil {
-				n.audit.RecordAppliedEntry(a.Index, a.ClockMS, a.Events)
+				n.audit.RecordAppliedEntry(a.Index, audit.EntryTime{ClockMS: a.ClockMS, WallOffset: a.WallOffset}, a.Events)
 			}
 		},
 		Restored: func() {
 			n.Services.OnRestore()
 			if n.audit != nil {
-				n.audit.RecordSnapshotRestore(n.fsm.Index(), n.fsm.ClockMS())
+				n.audit.RecordSnapshotRestore(n.fsm.Index(), audit.EntryTime{ClockMS: n.fsm.ClockMS(), WallOffset: n.fsm.WallOffset()})
 			}
 		},
 		Established: func(self bool) {

@@ -40,8 +40,7 @@ func Recover(dir string, keys encryption.Keyring) (*RecoveredState, error) {
 	}
 	s := m.Snapshot()
 	return &RecoveredState{
-		Dir: dir, Time: time.UnixMilli(s.ClockMS()).
-			UTC(),
+		Dir: dir, Time: s.Time(),
 		Index: found.Index, Users: s.AccountCount(), Sessions: s.SessionCount(), Others: found.Others,
 		cluster: found.ClusterID, state: s, keys: keys,
 	}, nil

@@ -11,7 +11,7 @@ type ClusterStatus struct {
 	CommitIndex uint64
 	Applied     uint64 // by the responding node
 	FormatLevel uint32
-	Time        time.Time // the replicated clock
+	Time        time.Time // of the last log entry
 	Sessions    int
 	SessionsOf  string // the node whose Sessions are counted; "" = all of the cluster
 	Healthy     bool

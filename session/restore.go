@@ -15,7 +15,8 @@ const (
 // RestoreOptions configure a restore.
 type RestoreOptions struct {
 	Sessions RestoredSessions // required
-	// Extend adds the time since the backup to all session deadlines. Otherwise it counts as idle time.
+	// Extend adds the time since the backup to all session deadlines. Otherwise it counts as idle time, and
+	// a backup that is dated in the future is rejected.
 	Extend bool
 	// Migration is set when the backup comes from a cluster that is being migrated. If empty, the cluster discards its
 	// state and resumes serving once the restore completes.

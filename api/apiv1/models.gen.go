@@ -1539,7 +1539,8 @@ type RestoreParams struct {
 	// application keys.
 	Sessions RestoredSessions `form:"sessions,omitempty" json:"sessions,omitempty,omitzero"`
 
-	// Extend Add the age of the backup to all session deadlines. Otherwise it counts as idle time.
+	// Extend Add the age of the backup to all session deadlines. Otherwise it counts as idle time, and a backup that is
+	// dated in the future is rejected.
 	Extend bool `form:"extend,omitempty" json:"extend,omitempty,omitzero"`
 
 	// Migration Used by `hydrastore migrate`. `check` verifies the file and the preconditions of a migration, and changes

@@ -156,6 +156,13 @@ groups:
           summary: The nodes' clocks differ by {{ $value | humanizeDuration }}.
           description: Fix time synchronization (NTP) on the affected machine. Its log timestamps are wrong.
 
+      - alert: HydrastoreClockJump
+        expr: (abs(delta(hydrastore_clock_offset_seconds[1h])) and hydrastore_raft_leader == 1) > 10
+        labels: {severity: warning}
+        annotations:
+          summary: The clocks of most nodes have jumped.
+          description: Absolute times have followed them, and no timeout has moved. Check that the clocks are right.
+
       - alert: HydrastoreCertificateExpiring
         expr: hydrastore_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

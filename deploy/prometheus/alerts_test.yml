@@ -63,6 +63,7 @@ tests:
       - series: 'hydrastore_redis_quota_exceeded_total{job="hydrastore", application="shop", quota="connections"}'
         values: "0+1x30"
       - {series: 'hydrastore_clock_skew_seconds{job="hydrastore", instance="node1"}', values: "3x30"}
+      - {series: 'hydrastore_clock_offset_seconds{job="hydrastore", instance="node1"}', values: "0x10 -7200x19"}
       - {series: 'hydrastore_raft_leader{job="hydrastore", instance="node1"}', values: "1x30"}
       - {series: 'hydrastore_data_disk_free_bytes{job="hydrastore", instance="node1"}', values: "2e9x30"}
       - {series: 'hydrastore_data_dir_bytes{job="hydrastore", instance="node1"}', values: "1e9x30"}
@@ -83,6 +84,7 @@ tests:
           - {labels: '{alertname="HydrastoreSessionLimit"}', value: 1}
           - {labels: '{alertname="HydrastoreApplicationShare"}', value: 1}
           - {labels: '{alertname="HydrastoreClockSkew"}', value: 1}
+          - {labels: '{alertname="HydrastoreClockJump"}', value: 1}
           - {labels: '{alertname="HydrastoreDiskFull"}', value: 1}
           - {labels: '{alertname="HydrastoreCertificateExpiring"}', value: 1}
           - {labels: '{alertname="HydrastoreSlowDisk"}', value: 1}

@@ -56,7 +56,7 @@ var (
 // Write writes a backup of a cluster. It needs 16 bytes of memory a session. It does not release the snapshot.
 func Write(w io.Writer, cluster string, state fsm.Snapshot, keys encryption.Keyring) error {
 	info := Info{
-		Format: Format, Cluster: cluster, Time: time.UnixMilli(state.ClockMS()).UTC(), Index: state.Index(),
+		Format: Format, Cluster: cluster, Time: state.Time(), Index: state.Index(),
 		Users: state.AccountCount(), Sessions: state.SessionCount(),
 	}
 	if keys.Enabled() {

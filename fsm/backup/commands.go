@@ -24,7 +24,10 @@ type Options struct {
 	// Restart discards the cluster's current state. Otherwise the cluster must be empty.
 	Restart bool
 	// Extend adds the time since the backup to all session timestamps. Otherwise it counts as idle time.
+	// That time is negative if the backup is from the future by the target's clock.
 	Extend bool
+	// WallOffset is that of the target cluster.
+	WallOffset fsm.WallOffset
 	// Owner maps the node that owns a node-local session in the backup to a node of the target cluster; nil = keep the
 	// node.
 	Owner func(node string) string
@@ -45,7 +48,9 @@ type Importer struct {
 	source  *fsm.Machine
 	options Options
 	target  fsm.MigrationStatus
-	shiftMS int64 // added to all session timestamps
+	// clockShiftMS converts a time from the source's replicated clock to the target's. shiftMS also includes the effect
+	// of Options.Extend, and is added to all session timestamps.
+	clockShiftMS, shiftMS int64
 }
 
 // NewImporter reads from a machine that must not be modified afterwards.
@@ -84,8 +89,11 @@ func (c *Importer) BeginImportCommand(history uint64) *fsmpb.Command {
 // after Begin. No command exceeds maxBytes, unless a single record does. Import stops at the first error from send.
 func (c *Importer) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsmpb.Command) error) error {
 	c.target = into
+	c.clockShiftMS = int64(c.source.WallOffset() - c.options.WallOffset)
+	c.shiftMS = c.clockShiftMS
 	if c.options.Extend {
-		c.shiftMS = max(0, into.AtMS-c.source.ClockMS())
+		c.shiftMS = into.AtMS - c.source.ClockMS()
+		c.clockShiftMS = min(c.clockShiftMS, c.shiftMS)
 	}
 	origin, id := c.options.Origin, into.RestoreNumber
 	out := &commandSender{maxBytes: maxBytes - commandBytes - len(origin), send: send}
@@ -127,6 +135,7 @@ func (c *Importer) users(yield func(*fsmpb.StoredUser) bool) {
 	for u := range c.source.ExportUsers() {
 		if u.Account != nil {
 			c.Accounts++
+			u.Account.CreatedMs += c.clockShiftMS
 			u.Account.Md5Verifier = c.remapSealKey(u.Account.Md5Verifier)
 		}
 		if f := u.SecondFactors; f != nil {
@@ -219,6 +228,12 @@ func (c *Importer) shiftTimestamps(s *fsmpb.StoredSession) {
 	}
 	if s.Device != nil {
 		s.Device.KeyExpiryMs += c.shiftMS
+	}
+	if s.Claims != nil { // Extend does not vouch for what a provider or directory has said
+		s.Claims.ExpiryMs += c.clockShiftMS
+	}
+	if s.Provider != nil {
+		s.Provider.DueMs += c.clockShiftMS
 	}
 }
 

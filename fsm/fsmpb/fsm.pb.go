@@ -719,7 +719,8 @@ type Entry struct {
 	ClockMs       int64                  `protobuf:"varint,2,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`             // the leader's clock
 	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // the leader's term; the entry is ignored if the log stores it under another term
 	Batches       []*Batch               `protobuf:"bytes,4,rep,name=batches,proto3" json:"batches,omitempty"`
-	MaxRemovals   uint32                 `protobuf:"varint,5,opt,name=max_removals,json=maxRemovals,proto3" json:"max_removals,omitempty"` // of expired and revoked sessions, before the commands apply; 0 = the default
+	MaxRemovals   uint32                 `protobuf:"varint,5,opt,name=max_removals,json=maxRemovals,proto3" json:"max_removals,omitempty"`              // of expired and revoked sessions, before the commands apply; 0 = the default
+	WallOffsetMs  *int64                 `protobuf:"zigzag64,6,opt,name=wall_offset_ms,json=wallOffsetMs,proto3,oneof" json:"wall_offset_ms,omitempty"` // the wall clock minus the replicated clock from now on; absent = unchanged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -785,6 +786,13 @@ func (x *Entry) GetBatches() []*Batch {
 func (x *Entry) GetMaxRemovals() uint32 {
 	if x != nil {
 		return x.MaxRemovals
+	}
+	return 0
+}
+
+func (x *Entry) GetWallOffsetMs() int64 {
+	if x != nil && x.WallOffsetMs != nil {
+		return *x.WallOffsetMs
 	}
 	return 0
 }
@@ -10071,13 +10079,15 @@ var File_fsm_proto protoreflect.FileDescriptor
 
 const file_fsm_proto_rawDesc = "" +
 	"\n" +
-	"\tfsm.proto\x12\x11hydrastore.fsm.v1\"\xb2\x01\n" +
+	"\tfsm.proto\x12\x11hydrastore.fsm.v1\"\xf0\x01\n" +
 	"\x05Entry\x12!\n" +
 	"\fformat_level\x18\x01 \x01(\rR\vformatLevel\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x122\n" +
 	"\abatches\x18\x04 \x03(\v2\x18.hydrastore.fsm.v1.BatchR\abatches\x12!\n" +
-	"\fmax_removals\x18\x05 \x01(\rR\vmaxRemovals\"\x9a\x01\n" +
+	"\fmax_removals\x18\x05 \x01(\rR\vmaxRemovals\x12)\n" +
+	"\x0ewall_offset_ms\x18\x06 \x01(\x12H\x00R\fwallOffsetMs\x88\x01\x01B\x11\n" +
+	"\x0f_wall_offset_ms\"\x9a\x01\n" +
 	"\x05Batch\x12\x1f\n" +
 	"\vorigin_node\x18\x01 \x01(\tR\n" +
 	"originNode\x12 \n" +
@@ -11319,6 +11329,7 @@ func file_fsm_proto_init() {
 	if File_fsm_proto != nil {
 		return
 	}
+	file_fsm_proto_msgTypes[0].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[2].OneofWrappers = []any{
 		(*Command_CreateSession)(nil),
 		(*Command_TouchSession)(nil),

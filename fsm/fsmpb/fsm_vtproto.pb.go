@@ -49,6 +49,11 @@ func (m *Entry) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WallOffsetMs != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64((uint64(*m.WallOffsetMs)<<1)^uint64((*m.WallOffsetMs>>63))))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.MaxRemovals != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxRemovals))
 		i--
@@ -9151,6 +9156,9 @@ func (m *Entry) SizeVT() (n int) {
 	if m.MaxRemovals != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxRemovals))
 	}
+	if m.WallOffsetMs != nil {
+		n += 1 + protohelpers.SizeOfZigzag(uint64(*m.WallOffsetMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -13111,6 +13119,28 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WallOffsetMs", wireType)
+			}
+			var v uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			v = (v >> 1) ^ uint64((int64(v&1)<<63)>>63)
+			v2 := int64(v)
+			m.WallOffsetMs = &v2
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

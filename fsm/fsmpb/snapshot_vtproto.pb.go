@@ -57,6 +57,13 @@ func (m *SnapshotHeader) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xf2
 	}
+	if m.WallOffsetMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64((uint64(m.WallOffsetMs)<<1)^uint64((m.WallOffsetMs>>63))))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.SmallestNodeBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SmallestNodeBytes))
 		i--
@@ -819,6 +826,9 @@ func (m *SnapshotHeader) SizeVT() (n int) {
 	if m.SmallestNodeBytes != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.SmallestNodeBytes))
 	}
+	if m.WallOffsetMs != 0 {
+		n += 2 + protohelpers.SizeOfZigzag(uint64(m.WallOffsetMs))
+	}
 	l = len(m.DeclaredKeyIds)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
@@ -1523,6 +1533,27 @@ func (m *SnapshotHeader) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 18:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WallOffsetMs", wireType)
+			}
+			var v uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			v = (v >> 1) ^ uint64((int64(v&1)<<63)>>63)
+			m.WallOffsetMs = int64(v)
 		case 30:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field DeclaredKeyIds", wireType)

@@ -29,9 +29,10 @@ const (
 	atMillis  expiryFormat = "pxat"
 )
 
-// timeOriginAndUnitMS returns the time from which the expiry format counts (now or the Unix epoch) and the length of
-// its unit, both in milliseconds.
+// timeOriginAndUnitMS returns the time from which the expiry format counts (now, or the wall clock's Unix epoch) and the
+// length of its unit, both in milliseconds.
 func (f expiryFormat) timeOriginAndUnitMS(tx Tx) (origin, unit int64) {
+	origin = -tx.WallOffset()
 	if f == inSeconds || f == inMillis {
 		origin = tx.Now()
 	}
@@ -41,17 +42,18 @@ func (f expiryFormat) timeOriginAndUnitMS(tx Tx) (origin, unit int64) {
 	return origin, 1
 }
 
-// parse converts an argument to Unix milliseconds. The command's name is for the error message.
+// parse converts an argument to a time for Entry.ExpireAt, which is positive even if it is long past. The command's
+// name is for the error message.
 func (f expiryFormat) parse(tx Tx, arg string, minimum int64, command string) (int64, error) {
 	n, err := ParseInt(arg)
 	if err != nil {
 		return 0, err
 	}
 	origin, unit := f.timeOriginAndUnitMS(tx)
-	if n < max(minimum, math.MinInt64/unit) || n > (math.MaxInt64-origin)/unit {
+	if n < max(minimum, math.MinInt64/unit) || n > (math.MaxInt64-max(origin, 0))/unit {
 		return 0, Error("ERR invalid expire time in '" + command + "' command")
 	}
-	return origin + n*unit, nil
+	return max(origin+max(n*unit, math.MinInt64/2), 1), nil
 }
 
 func expireCommand(name string, format expiryFormat) Command {

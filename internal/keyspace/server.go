@@ -42,7 +42,10 @@ func ping(_ Tx, args []string) (Reply, error) {
 	return Reply{}, arityError("ping")
 }
 
-func serverTime(tx Tx, _ []string) (Reply, error) { return TimeReply(tx.Now() * 1000), nil }
+func serverTime(tx Tx, _ []string) (Reply, error) { return TimeReply(wallNow(tx) * 1000), nil }
+
+// wallNow returns the time of the transaction on the wall clock, in Unix milliseconds.
+func wallNow(tx Tx) int64 { return tx.Now() + tx.WallOffset() }
 
 // TimeReply returns the reply of TIME for a time in Unix microseconds.
 func TimeReply(micros int64) Reply {

@@ -18,8 +18,11 @@ type Entry struct {
 
 // Tx is one database within a transaction. A command sees its own writes and those of earlier commands.
 type Tx interface {
-	// Now returns the time of the transaction in Unix milliseconds. It is constant.
+	// Now returns the time of the transaction in Unix milliseconds, on the clock of Entry.ExpireAt. It is constant.
 	Now() int64
+	// WallOffset returns the milliseconds to add to a time of that clock to get the wall clock's. Clients send and
+	// receive absolute times on the wall clock.
+	WallOffset() int64
 	// Random returns a number in [0, n), the same on every replica. The command needs the flag [Random].
 	Random(n int) int
 	// Meter accounts for the work of the command itself. The Tx charges for arguments, keys, events and replies.

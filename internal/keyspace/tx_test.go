@@ -63,6 +63,7 @@ type mapTx struct {
 	db int
 }
 
+func (tx mapTx) WallOffset() int64         { return 0 }
 func (tx mapTx) Now() int64                { return tx.now }
 func (tx mapTx) DB() int                   { return tx.db }
 func (tx mapTx) Len() int                  { return len(tx.dbs[tx.db]) }

@@ -62,7 +62,7 @@ func (s *SecondFactorService) ListSecondFactors(
 	if err != nil {
 		return contract.SecondFactorList{}, err
 	}
-	return toSecondFactorList(s.fsm.SecondFactors(p.Session().User)), nil
+	return s.toSecondFactorList(s.fsm.SecondFactors(p.Session().User)), nil
 }
 
 // GetSecondFactors returns the second factors of a user, who needs no account. It requires ScopeRead.
@@ -78,17 +78,17 @@ func (s *SecondFactorService) GetSecondFactors(
 	if err != nil {
 		return contract.SecondFactorList{}, err
 	}
-	return toSecondFactorList(s.fsm.SecondFactors(folded)), nil
+	return s.toSecondFactorList(s.fsm.SecondFactors(folded)), nil
 }
 
-func toSecondFactorList(factors *fsmpb.SecondFactors) contract.SecondFactorList {
+func (s *SecondFactorService) toSecondFactorList(factors *fsmpb.SecondFactors) contract.SecondFactorList {
 	list := contract.SecondFactorList{RecoveryCodes: len(factors.GetRecoveryHashes())}
 	if len(factors.GetSealedTotpSecret()) > 0 {
 		list.Items = append(list.Items, contract.SecondFactor{ID: contract.FactorTOTP})
 	}
 	for _, k := range factors.GetPasskeys() {
 		list.Items = append(list.Items,
-			contract.SecondFactor{ID: passkeyID(k), Label: k.Label, Host: k.Host, CreatedAt: core.Time(k.CreatedMs)})
+			contract.SecondFactor{ID: passkeyID(k), Label: k.Label, Host: k.Host, CreatedAt: s.core.WallTime(k.CreatedMs)})
 	}
 	return list
 }

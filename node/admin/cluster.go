@@ -54,7 +54,7 @@ func (s *ClusterService) ClusterStatus(ctx context.Context, c contract.Call) (se
 	}
 	status := s.cluster.Status(ctx)
 	status.FormatLevel = s.fsm.FormatLevel()
-	status.Time = core.Time(s.fsm.ClockMS())
+	status.Time = s.core.WallTime(s.fsm.ClockMS())
 	status.Sessions = s.fsm.Stats().Sessions
 	status.MemoryBytes = s.fsm.MemoryBytes()
 	status.MemoryBudgetBytes = s.fsm.MinMemoryNode().BudgetBytes()

@@ -86,7 +86,7 @@ type Log struct {
 	stored     uint64     // the index of the checkpoint on disk
 	dirty      bool       // lines were written since
 
-	clockMS       int64        // of the last line
+	at            EntryTime    // of the last line
 	unsyncedIndex uint64       // the last index written when a sync failed; 0 = none failed
 	gapLine       bytes.Buffer // unwritten part of the line that reports the failed sync
 	requests      chan writerRequest
@@ -132,19 +132,19 @@ func Open(c Config) (*Log, error) {
 func (l *Log) RecordLeaderChange(isLeader bool) { l.leading = isLeader }
 
 // RecordAppliedEntry queues the events of an applied entry and takes ownership of them. It never blocks.
-func (l *Log) RecordAppliedEntry(index uint64, clockMS int64, events []fsm.Event) {
+func (l *Log) RecordAppliedEntry(index uint64, at EntryTime, events []fsm.Event) {
 	if l.config.Nodes == LeaderOnly && !l.leading {
 		events = nil
 	}
-	if beginsGap := l.queue.addEntry(index, clockMS, events); beginsGap {
+	if beginsGap := l.queue.addEntry(index, at, events); beginsGap {
 		l.config.Logger.Error("dropping audit lines, because the output is blocked, failing or too slow",
 			"file", l.config.File, "from_index", index)
 	}
 }
 
 // RecordSnapshotRestore records that a snapshot has replaced all entries up to index.
-func (l *Log) RecordSnapshotRestore(index uint64, clockMS int64) {
-	l.queue.recordEntriesSkippedBySnapshot(index, clockMS)
+func (l *Log) RecordSnapshotRestore(index uint64, at EntryTime) {
+	l.queue.recordEntriesSkippedBySnapshot(index, at)
 }
 
 // Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an

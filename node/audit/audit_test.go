@@ -126,7 +126,7 @@ func TestLine_StableFormat(t *testing.T) {
 	after.MaxSessionsPerUser = 5
 	after.IdleTimeout, after.TouchWindow, after.AttributesWrite = 90*time.Second, 1500*time.Millisecond,
 		session.WriteByBearer
-	auditLog.RecordAppliedEntry(7, start, []fsm.Event{
+	auditLog.RecordAppliedEntry(7, at(start), []fsm.Event{
 		{
 			Kind:      fsm.EventLogin,
 			User:      "ada",
@@ -158,7 +158,7 @@ func TestLine_StableFormat(t *testing.T) {
 			}},
 		{Kind: fsm.EventLoginFailed, Reason: "unreported", Count: 12, Method: "password"},
 	})
-	auditLog.RecordSnapshotRestore(20, start+1)
+	auditLog.RecordSnapshotRestore(20, at(start+1))
 	closeLog(t, auditLog)
 	want := strings.Join([]string{
 		`{"time":"2023-11-14T22:13:20.000Z","event":"login","index":7,"position":0,"user":"ada","session_id":"` + id.String() + `","number":3,"policy":"default","client_ip":"192.0.2.1","user_agent":"a\n\"b\"<","method":"trusted","actor":"app","actor_session_id":"` + actor.String() + `","actor_ip":"2001:db8::1"}`,
@@ -218,10 +218,10 @@ func TestLog_CrashesNeitherRepeatNorLoseLines(t *testing.T) {
 func runAndCrash(t *testing.T, r *rand.Rand, dir string, sizes []int, from, to uint64, gracefully bool) string {
 	t.Helper()
 	auditLog := open(t, testConfig(dir))
-	auditLog.RecordSnapshotRestore(from, start)
+	auditLog.RecordSnapshotRestore(from, at(start))
 	var settled uint64
 	for index := from + 1; index <= to; index++ {
-		auditLog.RecordAppliedEntry(index, start, events(index, sizes[index-1]))
+		auditLog.RecordAppliedEntry(index, at(start), events(index, sizes[index-1]))
 		if r.IntN(25) == 0 {
 			if err := auditLog.Flush(index); err != nil {
 				t.Fatal(err)
@@ -285,11 +285,11 @@ func TestRecover_KeepsLineWithoutLineFeed(t *testing.T) {
 	t.Parallel()
 	c := testConfig(t.TempDir())
 	auditLog := open(t, c)
-	auditLog.RecordAppliedEntry(1, start, events(1, 1))
+	auditLog.RecordAppliedEntry(1, at(start), events(1, 1))
 	closeLog(t, auditLog)
 	mark := readFile(t, c.CheckpointFile)
 	auditLog = open(t, c)
-	auditLog.RecordAppliedEntry(2, start, events(2, 2))
+	auditLog.RecordAppliedEntry(2, at(start), events(2, 2))
 	closeLog(t, auditLog)
 	if err := errors.Join(
 		os.WriteFile(c.CheckpointFile, mark, 0o600),
@@ -298,8 +298,8 @@ func TestRecover_KeepsLineWithoutLineFeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	auditLog = open(t, c)
-	auditLog.RecordAppliedEntry(2, start, events(2, 2))
-	auditLog.RecordAppliedEntry(3, start, events(3, 1))
+	auditLog.RecordAppliedEntry(2, at(start), events(2, 2))
+	auditLog.RecordAppliedEntry(3, at(start), events(3, 1))
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{1, 0}, {2, 0}, {2, 1}, {3, 0}})
 }
@@ -380,7 +380,7 @@ func TestQueue_CountsOverflowInGap(t *testing.T) {
 	c.File, c.Output, c.QueueLines = audit.Stdout, v, limit
 	auditLog := open(t, c)
 	for index := range uint64(entries) {
-		auditLog.RecordAppliedEntry(index+1, start, events(index+1, 2))
+		auditLog.RecordAppliedEntry(index+1, at(start), events(index+1, 2))
 	}
 	if w := auditLog.Metrics().Waiting; w > limit {
 		t.Errorf("%d lines wait, at most %d may", w, limit)
@@ -391,7 +391,7 @@ func TestQueue_CountsOverflowInGap(t *testing.T) {
 		"the gap",
 		func() bool { return bytes.Contains(v.bytes(), []byte(`"gap"`)) && auditLog.Metrics().Waiting == 0 },
 	)
-	auditLog.RecordAppliedEntry(entries+1, start, events(entries+1, 1)) // a gap ends
+	auditLog.RecordAppliedEntry(entries+1, at(start), events(entries+1, 1)) // a gap ends
 	closeLog(t, auditLog)
 	next, lost := uint64(1), uint64(0)
 	for _, l := range linesOf(t, v.bytes()) {
@@ -421,7 +421,7 @@ func TestLog_RetriesFailedWrite(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.File, c.Output = audit.Stdout, v
 	auditLog := open(t, c)
-	auditLog.RecordAppliedEntry(1, start, events(1, 3))
+	auditLog.RecordAppliedEntry(1, at(start), events(1, 3))
 	testutil.Eventually(t, "the lines", func() bool { return auditLog.Metrics().Written == 3 })
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, v.bytes()), []logPosition{{1, 0}, {1, 1}, {1, 2}})
@@ -435,18 +435,18 @@ func TestRestored_WritesGap(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	auditLog := open(t, testConfig(dir))
-	auditLog.RecordAppliedEntry(1, start, events(1, 1))
-	auditLog.RecordAppliedEntry(2, start, nil)
-	auditLog.RecordSnapshotRestore(9, start)
-	auditLog.RecordAppliedEntry(10, start, events(10, 1))
+	auditLog.RecordAppliedEntry(1, at(start), events(1, 1))
+	auditLog.RecordAppliedEntry(2, at(start), nil)
+	auditLog.RecordSnapshotRestore(9, at(start))
+	auditLog.RecordAppliedEntry(10, at(start), events(10, 1))
 	closeLog(t, auditLog)
 	auditLog = open(t, testConfig(dir)) // the node's own snapshot skips nothing
-	auditLog.RecordSnapshotRestore(10, start)
-	auditLog.RecordAppliedEntry(11, start, events(11, 1))
+	auditLog.RecordSnapshotRestore(10, at(start))
+	auditLog.RecordAppliedEntry(11, at(start), events(11, 1))
 	closeLog(t, auditLog)
 	auditLog = open(t, testConfig(dir))
-	auditLog.RecordSnapshotRestore(15, start)
-	auditLog.RecordSnapshotRestore(18, start)
+	auditLog.RecordSnapshotRestore(15, at(start))
+	auditLog.RecordSnapshotRestore(18, at(start))
 	closeLog(t, auditLog)
 	lines := linesOf(t, readFile(t, filepath.Join(dir, "audit.log")))
 	wantPositions(t, lines, []logPosition{{1, 0}, {9, -1}, {10, 0}, {11, 0}, {15, -1}, {18, -1}})
@@ -467,7 +467,7 @@ func TestStdout_NoRepeatsAfterRestart(t *testing.T) {
 	for run := range uint64(4) {
 		auditLog := open(t, c)
 		for index := uint64(1); index <= 5*(run+1); index++ {
-			auditLog.RecordAppliedEntry(index, start, events(index, 1))
+			auditLog.RecordAppliedEntry(index, at(start), events(index, 1))
 		}
 		for index := 5*run + 1; index <= 5*(run+1); index++ {
 			want = append(want, logPosition{index, 0})
@@ -486,19 +486,19 @@ func TestReopen_ReleasesRenamedFile(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	auditLog := open(t, c)
-	auditLog.RecordAppliedEntry(1, start, events(1, 2))
+	auditLog.RecordAppliedEntry(1, at(start), events(1, 2))
 	old := filepath.Join(dir, "audit.log.1")
 	testutil.Eventually(t, "the first lines", func() bool { return auditLog.Metrics().Written == 2 })
 	if err := os.Rename(c.File, old); err != nil {
 		t.Fatal(err)
 	}
-	auditLog.RecordAppliedEntry(2, start, events(2, 1))
+	auditLog.RecordAppliedEntry(2, at(start), events(2, 1))
 	if err := auditLog.Reopen(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	again := open(t, c) // the first one was killed
 	for index := range uint64(3) {
-		again.RecordAppliedEntry(index+1, start, events(index+1, 1))
+		again.RecordAppliedEntry(index+1, at(start), events(index+1, 1))
 	}
 	closeLog(t, again)
 	closeLog(t, auditLog)
@@ -522,7 +522,7 @@ func TestReopen_KeepsOldFileOnFailure(t *testing.T) {
 	if err := auditLog.Reopen(t.Context()); err == nil {
 		t.Error("reopened in a deleted directory")
 	}
-	auditLog.RecordAppliedEntry(1, start, events(1, 1))
+	auditLog.RecordAppliedEntry(1, at(start), events(1, 1))
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, readFile(t, filepath.Join(moved, "audit.log"))), []logPosition{{1, 0}})
 }
@@ -533,11 +533,11 @@ func TestOpen_IgnoresLinesOfAnotherLog(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	auditLog := open(t, c)
-	auditLog.RecordAppliedEntry(500, start, events(500, 1))
+	auditLog.RecordAppliedEntry(500, at(start), events(500, 1))
 	closeLog(t, auditLog)
 	c.CheckpointFile = filepath.Join(t.TempDir(), "audit.mark")
 	auditLog = open(t, c)
-	auditLog.RecordAppliedEntry(3, start, events(3, 1))
+	auditLog.RecordAppliedEntry(3, at(start), events(3, 1))
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{500, 0}, {3, 0}})
 }
@@ -553,7 +553,7 @@ func TestOpen_CorruptCheckpointRepeatsLines(t *testing.T) {
 		var log bytes.Buffer
 		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		auditLog := open(t, c)
-		auditLog.RecordAppliedEntry(1, start, events(1, 1))
+		auditLog.RecordAppliedEntry(1, at(start), events(1, 1))
 		closeLog(t, auditLog)
 		wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{1, 0}})
 		if !strings.Contains(log.String(), "corrupt") {
@@ -570,7 +570,7 @@ func TestLog_LeaderOnly(t *testing.T) {
 	auditLog := open(t, c)
 	for index, leads := range []bool{false, true, true, false, true} {
 		auditLog.RecordLeaderChange(leads)
-		auditLog.RecordAppliedEntry(uint64(index+1), start, events(uint64(index+1), 1))
+		auditLog.RecordAppliedEntry(uint64(index+1), at(start), events(uint64(index+1), 1))
 	}
 	if err := auditLog.Flush(5); err != nil {
 		t.Fatal(err)
@@ -608,7 +608,7 @@ func TestClose_TimesOut(t *testing.T) {
 	c.File, c.Output = audit.Stdout, v
 	auditLog := open(t, c)
 	v.set(true)
-	auditLog.RecordAppliedEntry(1, start, events(1, 1))
+	auditLog.RecordAppliedEntry(1, at(start), events(1, 1))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := auditLog.Close(ctx); err == nil {
@@ -619,3 +619,5 @@ func TestClose_TimesOut(t *testing.T) {
 		t.Error("closed twice")
 	}
 }
+
+func at(clockMS int64) audit.EntryTime { return audit.EntryTime{ClockMS: clockMS} }

@@ -36,18 +36,26 @@ const (
 
 // ReadHistory returns the events that match q from an audit file and its rotated files, newest first. It
 // reads backwards, so recent events are found quickly however long the log is. Lines that are still queued are not
-// included: see Log.WaitWritten.
-func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (session.HistoryPage, error) {
+// included: see Log.WaitWritten. offset is the cluster's current one.
+func ReadHistory(
+	ctx context.Context, file string, q session.HistoryQuery, offset fsm.WallOffset,
+) (session.HistoryPage, error) {
 	before, err := parseLineSortKey(q.Before)
 	if err != nil {
 		return session.HistoryPage{}, err
 	}
-	if until := (lineSortKey{time: formatTime(q.Until.UnixMilli())}); !q.Until.IsZero() && until.before(before) {
+	// Older lines were written without the offset, so the range of the search covers both clocks.
+	until := lineSortKey{time: formatTime(max(q.Until.UnixMilli(), offset.ClockMS(q.Until)))}
+	if !q.Until.IsZero() && until.before(before) {
 		before = until
 	}
 	r := &reverseLogReader{
 		query:  Query{User: q.User, Session: formatID(q.Session), Event: string(q.Kind), From: q.Since, Until: q.Until},
 		before: before, limit: q.Limit, deadline: time.Now().Add(historyTimeBudget), buffer: make([]byte, historyBlock),
+		offset: offset,
+	}
+	if !q.Since.IsZero() {
+		r.earliest = formatTime(min(q.Since.UnixMilli(), offset.ClockMS(q.Since)))
 	}
 	r.needles = r.query.searchTerms()
 	files, err := r.listFiles(file)
@@ -81,6 +89,8 @@ type reverseLogReader struct {
 	needles  [][]byte // every matching line contains one of them
 	buffer   []byte
 
+	earliest  string // the time of the first line that can match; "" = any
+	offset    fsm.WallOffset
 	before    lineSortKey // only earlier lines count
 	scannedTo lineSortKey // the earliest scanned line
 	matches   []MatchedLine
@@ -117,7 +127,7 @@ func (r *reverseLogReader) shouldStop() bool {
 
 // isPastTimeRange reports whether the scan has reached lines that are too old for the query.
 func (r *reverseLogReader) isPastTimeRange() bool {
-	return r.scannedTo.time != "" && !r.query.From.IsZero() && r.scannedTo.time < formatTime(r.query.From.UnixMilli())
+	return r.scannedTo.time != "" && r.scannedTo.time < r.earliest
 }
 
 // logFile is an audit file and the sort key of its first line.
@@ -340,7 +350,9 @@ func (r *reverseLogReader) result(more bool) session.HistoryPage {
 	if more {
 		h.Next = r.scannedTo.cursor()
 	}
-	h.ReadBackTo, _ = time.Parse(time.RFC3339, r.scannedTo.time)
+	if scannedTo, err := time.Parse(time.RFC3339, r.scannedTo.time); err == nil {
+		h.ReadBackTo = r.offset.Time(scannedTo.UnixMilli())
+	}
 	for i, m := range r.matches {
 		h.Events[i] = m.toHistoryEvent()
 	}

@@ -21,7 +21,7 @@ import (
 func historyDescriptions(t *testing.T, dir string, q session.HistoryQuery) (words []string) {
 	t.Helper()
 	for pages := 0; ; pages++ {
-		h, err := audit.ReadHistory(t.Context(), filepath.Join(dir, "audit.log"), q)
+		h, err := audit.ReadHistory(t.Context(), filepath.Join(dir, "audit.log"), q, 0)
 		if err != nil || pages > 10_000 {
 			t.Fatalf("page %d: %v", pages, err)
 		}
@@ -38,6 +38,50 @@ func historyDescriptions(t *testing.T, dir string, q session.HistoryQuery) (word
 	}
 }
 
+// The cluster started two hours ahead, and the clocks were corrected after the second login.
+func TestHistory_SpansCorrectionOfClocks(t *testing.T) {
+	t.Parallel()
+	const offset = fsm.WallOffset(-2 * time.Hour / time.Millisecond)
+	dir := t.TempDir()
+	auditLog := open(t, testConfig(dir))
+	times := []audit.EntryTime{
+		{ClockMS: start},
+		{ClockMS: start + 1000 - int64(offset)},
+		{ClockMS: start + 2000 - int64(offset), WallOffset: offset},
+		{ClockMS: start + 3000 - int64(offset), WallOffset: offset},
+	}
+	for i, entryTime := range times {
+		index := uint64(i + 1)
+		auditLog.RecordAppliedEntry(index, entryTime, []fsm.Event{{Kind: fsm.EventLogin, User: "ada", Number: index}})
+	}
+	closeLog(t, auditLog)
+	for _, c := range []struct {
+		query session.HistoryQuery
+		want  []uint64
+	}{
+		{session.HistoryQuery{}, []uint64{4, 3, 2, 1}},
+		{session.HistoryQuery{Since: time.UnixMilli(start), Until: time.UnixMilli(start + 2500)}, []uint64{3, 1}},
+	} {
+		var got []uint64
+		for q := c.query; ; {
+			q.Limit = 1
+			page, err := audit.ReadHistory(t.Context(), filepath.Join(dir, "audit.log"), q, offset)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, e := range page.Events {
+				got = append(got, e.Number)
+			}
+			if q.Before = page.Next; q.Before == "" {
+				break
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%+v: logins %v, want %v", c.query, got, c.want)
+		}
+	}
+}
+
 // For any page size, and with rotated and compressed files, a history has the events that a Reader finds, newest first.
 func TestHistory_MatchesReaderInReverse(t *testing.T) {
 	t.Parallel()
@@ -46,7 +90,7 @@ func TestHistory_MatchesReaderInReverse(t *testing.T) {
 	index := uint64(0)
 	entry := func(events ...fsm.Event) {
 		index++
-		auditLog.RecordAppliedEntry(index, start+int64(index/3)*1000, events) // several entries have the same time
+		auditLog.RecordAppliedEntry(index, at(start+int64(index/3)*1000), events) // several entries have the same time
 	}
 	rename := func(name string) {
 		t.Helper()
@@ -125,7 +169,7 @@ func TestHistory_PagesThroughLongLog(t *testing.T) {
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
-	_, err := audit.ReadHistory(ended, filepath.Join(dir, "audit.log"), session.HistoryQuery{User: "x", Limit: 1})
+	_, err := audit.ReadHistory(ended, filepath.Join(dir, "audit.log"), session.HistoryQuery{User: "x", Limit: 1}, 0)
 	if err == nil {
 		t.Error("it went on after the end of its context")
 	}
@@ -150,7 +194,7 @@ func TestHistory_DoesNotRepeatLineAtTimeBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, q, events := slowContext{t.Context(), 200 * time.Millisecond}, session.HistoryQuery{User: "first", Limit: 9}, 0
 		for more := true; more; more = q.Before != "" {
-			page, err := audit.ReadHistory(ctx, file, q)
+			page, err := audit.ReadHistory(ctx, file, q, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -205,7 +249,7 @@ func TestHistory_UnreadableOldFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h, err := audit.ReadHistory(t.Context(), path, session.HistoryQuery{User: "last", Limit: 10})
+	h, err := audit.ReadHistory(t.Context(), path, session.HistoryQuery{User: "last", Limit: 10}, 0)
 	if err != nil || len(h.Events) != 1 || h.Next != "" || h.ReadBackTo.IsZero() {
 		t.Errorf("got %+v, %v; want one event, and how far back the audit log was read", h, err)
 	}
@@ -215,7 +259,7 @@ func TestHistory_RejectsInvalidCursors(t *testing.T) {
 	t.Parallel()
 	for _, cursor := range []string{"x", "AAAAAAAAAAE", "MjAyNiAxIHg"} {
 		_, err := audit.ReadHistory(t.Context(), filepath.Join(t.TempDir(), "audit.log"),
-			session.HistoryQuery{Before: cursor})
+			session.HistoryQuery{Before: cursor}, 0)
 		if session.CodeOf(err) != session.CodeInvalid {
 			t.Errorf("%q: %v", cursor, err)
 		}
@@ -232,7 +276,7 @@ func BenchmarkHistory1GiB(b *testing.B) {
 			calls := 0
 			for range b.N {
 				for q := (session.HistoryQuery{User: user, Limit: 1}); ; {
-					h, err := audit.ReadHistory(b.Context(), path, q)
+					h, err := audit.ReadHistory(b.Context(), path, q, 0)
 					if err != nil {
 						b.Fatal(err)
 					}

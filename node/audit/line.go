@@ -21,6 +21,8 @@ type Line struct {
 	Index    uint64 `json:"index"`
 	Position int    `json:"position"`
 
+	ClusterTime string `json:"cluster_time,omitempty"` // only if it differs from Time
+
 	User      string `json:"user,omitempty"`
 	SessionID string `json:"session_id,omitempty"`
 	Number    uint64 `json:"number,omitempty"`
@@ -69,7 +71,8 @@ func (l *Log) appendLines(out *bytes.Buffer, it queueItem) {
 	encoder.SetEscapeHTML(false)
 	if g := it.gap; g != nil {
 		_ = encoder.Encode(Line{
-			Time: formatTime(it.clockMS), Event: gapEvent, Index: g.to, Position: -1,
+			Time: it.at.wall(), ClusterTime: it.at.clusterIfOffset(),
+			Event: gapEvent, Index: g.to, Position: -1,
 			Reason: g.reason, Count: g.lines, FromIndex: g.from, ToIndex: g.to, Node: l.config.Node,
 		})
 		return
@@ -81,7 +84,8 @@ func (l *Log) appendLines(out *bytes.Buffer, it queueItem) {
 
 func newLine(it queueItem, position int, e fsm.Event) Line {
 	l := Line{
-		Time: formatTime(it.clockMS), Event: string(e.Kind), Index: it.index, Position: position,
+		Time: it.at.wall(), ClusterTime: it.at.clusterIfOffset(),
+		Event: string(e.Kind), Index: it.index, Position: position,
 		User: e.User, SessionID: formatID(e.Session), Number: e.Number, Policy: e.Policy, ClientIP: formatAddress(e.Address),
 		UserAgent: e.UserAgent,
 		Label:     e.Label, ParentID: formatID(e.Parent),

@@ -11,12 +11,14 @@ import (
 
 // lineSortKey orders the lines of an audit log. Time comes first, because indexes restart in a new cluster.
 type lineSortKey struct {
-	time     string
+	time     string // on the replicated clock
 	index    uint64
 	position int
 }
 
-func lineSortKeyOf(l *Line) lineSortKey { return lineSortKey{l.Time, l.Index, l.Position} }
+func lineSortKeyOf(l *Line) lineSortKey {
+	return lineSortKey{cmp.Or(l.ClusterTime, l.Time), l.Index, l.Position}
+}
 
 func (k lineSortKey) compare(other lineSortKey) int {
 	return cmp.Or(

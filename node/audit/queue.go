@@ -8,11 +8,11 @@ import (
 
 // queueItem is a queued unit of output: the events of a log entry, or a notice of missing lines (a gap).
 type queueItem struct {
-	index   uint64
-	clockMS int64
-	events  []fsm.Event
-	skip    int // the number of leading events already written
-	gap     *entryGap
+	index  uint64
+	at     EntryTime
+	events []fsm.Event
+	skip   int // the number of leading events already written
+	gap    *entryGap
 }
 
 // entryGap is a range of entries whose lines are missing.
@@ -61,11 +61,11 @@ func newQueue(limit int, written logPosition, f *metrics) *queue {
 
 // addEntry adds an entry. Most have no events and cost only a lock. It reports whether the entry is the
 // first of a gap.
-func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) (beginsGap bool) {
+func (q *queue) addEntry(index uint64, at EntryTime, events []fsm.Event) (beginsGap bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.seen = max(q.seen, index)
-	it := queueItem{index: index, clockMS: clockMS, events: events}
+	it := queueItem{index: index, at: at, events: events}
 	switch w := q.written; {
 	case index < w.index, index == w.index && w.whole:
 		return false
@@ -78,15 +78,15 @@ func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) (begin
 	}
 	switch {
 	case q.openGap != nil:
-		q.openGap.gap.to, q.openGap.clockMS = index, clockMS
+		q.openGap.gap.to, q.openGap.at = index, at
 		q.openGap.gap.lines += uint64(lines)
 		q.metrics.lost.Add(uint64(lines))
 		return false
 	case q.lines > 0 && q.lines+lines > q.maxLines:
 		q.openGap = &queueItem{
-			index:   index,
-			clockMS: clockMS,
-			gap:     &entryGap{from: index, to: index, lines: uint64(lines), reason: gapFull},
+			index: index,
+			at:    at,
+			gap:   &entryGap{from: index, to: index, lines: uint64(lines), reason: gapFull},
 		}
 		q.metrics.lost.Add(uint64(lines))
 	default:
@@ -99,7 +99,7 @@ func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) (begin
 
 // recordEntriesSkippedBySnapshot queues a notice of missing lines if a restored snapshot skips entries that the queue
 // has not seen.
-func (q *queue) recordEntriesSkippedBySnapshot(index uint64, clockMS int64) {
+func (q *queue) recordEntriesSkippedBySnapshot(index uint64, at EntryTime) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if index <= q.seen {
@@ -111,11 +111,11 @@ func (q *queue) recordEntriesSkippedBySnapshot(index uint64, clockMS int64) {
 		q.openGap.gap.to = index
 		q.openGap.gap.lines = 0
 		q.openGap.gap.reason = gapSnapshot
-		q.openGap.clockMS = clockMS
+		q.openGap.at = at
 		return
 	}
 	q.items = append(q.items,
-		queueItem{index: index, clockMS: clockMS, gap: &entryGap{from: from, to: index, reason: gapSnapshot}})
+		queueItem{index: index, at: at, gap: &entryGap{from: from, to: index, reason: gapSnapshot}})
 	q.lines++
 	q.wakeLocked()
 }

@@ -170,7 +170,7 @@ func (r *Reader) addLineIfMatchesQuery(l Line, text []byte) {
 	}
 	f := MatchedLine{Line: l, Text: bytes.Clone(text)}
 	if userChange := r.lastUserChange[l.User]; l.Cause == fsm.CauseUser.String() && userChange != nil &&
-		userChange.Time <= l.Time {
+		lineSortKeyOf(userChange).time <= lineSortKeyOf(&l).time {
 		f.UserChange = userChange
 	}
 	r.matches = append(r.matches, f)

@@ -76,7 +76,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	}
 	phone, laptop, root := session.ID{1}, session.ID{2}, fsm.Actor{User: "root"}
 	home := netip.MustParseAddr("192.0.2.7")
-	auditLog.RecordAppliedEntry(1, start, []fsm.Event{
+	auditLog.RecordAppliedEntry(1, at(start), []fsm.Event{
 		{Kind: fsm.EventLogin, User: "ada", Session: phone, Method: "trusted", Address: home, Actor: fsm.Actor{User: "shop"}},
 		{Kind: fsm.EventLogin, User: "bob", Session: session.ID{3}, Method: "password"},
 		{Kind: fsm.EventLogin, User: "ada", Session: laptop, Method: "password"},
@@ -86,7 +86,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	}
 	rotate("audit.log.2")
 	compress(t, filepath.Join(dir, "audit.log.2"))
-	auditLog.RecordAppliedEntry(2, start+60_000, []fsm.Event{
+	auditLog.RecordAppliedEntry(2, at(start+60_000), []fsm.Event{
 		{Kind: fsm.EventSessionEnded, User: "ada", Session: phone, Cause: fsm.CauseIdle, Address: home},
 		{Kind: fsm.EventUserChanged, User: "ada", PasswordChanged: true, Actor: root},
 	})
@@ -96,7 +96,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	rotate("audit.log-20260301")
 	auditLog.RecordAppliedEntry(
 		3,
-		start+120_000,
+		at(start+120_000),
 		[]fsm.Event{{Kind: fsm.EventSessionEnded, User: "ada", Session: laptop, Cause: fsm.CauseUser}},
 	)
 	closeLog(t, auditLog)
@@ -166,7 +166,7 @@ func TestRotate_DropsOldestLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		auditLog := open(t, c)
 		for index := range uint64(200) {
-			auditLog.RecordAppliedEntry(index+1, start+int64(index), events(index+1, 5))
+			auditLog.RecordAppliedEntry(index+1, at(start+int64(index)), events(index+1, 5))
 			time.Sleep(time.Second) // fake clock; each sync checks the size
 		}
 		closeLog(t, auditLog)

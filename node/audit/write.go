@@ -130,7 +130,7 @@ func (l *Log) flush() error {
 func (l *Log) writeFsyncFailureMarker() error {
 	if l.gapLine.Len() == 0 {
 		l.appendLines(&l.gapLine,
-			queueItem{clockMS: l.clockMS, gap: &entryGap{from: l.stored + 1, to: l.unsyncedIndex, reason: gapDisk}})
+			queueItem{at: l.at, gap: &entryGap{from: l.stored + 1, to: l.unsyncedIndex, reason: gapDisk}})
 	}
 	if err := l.write(&l.gapLine); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (l *Log) drainQueue(ctx context.Context) {
 		if !l.retry(ctx, func() error { return l.write(&text) }) {
 			return
 		}
-		l.checkpoint.Index, l.clockMS = it.index, it.clockMS
+		l.checkpoint.Index, l.at = it.index, it.at
 		l.metrics.written.Add(lines)
 		text.Reset()
 		lines = 0

@@ -132,11 +132,10 @@ func (m *Manager) Restore(
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken before its cluster was closed for the migration")
 	}
-	m.awaitLeaderTime(ctx, from.ClockMS())
-	if now := m.log.NowMS(); now != 0 && from.ClockMS() > now {
-		return session.RestoreResult{}, session.Invalid("body",
-			"the backup was taken at %s, which is in the future by this cluster's clock",
-			time.UnixMilli(from.ClockMS()).UTC().Format(time.RFC3339))
+	if !o.Extend {
+		if err := m.checkNotFromFuture(ctx, from.WallOffset().Time(from.ClockMS())); err != nil {
+			return session.RestoreResult{}, err
+		}
 	}
 	r := &backupRestorer{
 		manager: m, migration: o.Migration, history: history,
@@ -149,7 +148,7 @@ func (m *Manager) Restore(
 	}
 	r.content = backup.NewImporter(from, backup.Options{
 		Origin: r.origin, Restart: restart, DropSessions: o.Sessions == session.DropSessions, Extend: o.Extend,
-		Owner: m.ownerNodeAfterRestore,
+		Owner: m.ownerNodeAfterRestore, WallOffset: m.fsm.WallOffset(),
 	})
 	r.seals = r.content.SealKeys()
 	if err := r.run(ctx); err != nil {
@@ -164,6 +163,18 @@ func (m *Manager) Restore(
 		restored.Origin, restored.RestoreNumber = r.origin, history+1
 	}
 	return restored, nil
+}
+
+// checkNotFromFuture rejects a backup whose age is negative, because only the operator knows which clock was wrong.
+func (m *Manager) checkNotFromFuture(ctx context.Context, taken time.Time) error {
+	takenMS := m.fsm.WallOffset().ClockMS(taken)
+	m.awaitLeaderTime(ctx, takenMS)
+	if now := m.log.NowMS(); now != 0 && takenMS > now {
+		return session.Invalid("body",
+			"the backup was taken at %s, which is in the future by this cluster's clock. Correct this cluster's clocks. "+
+				"If those of the backup's cluster were wrong, restore with --extend", taken.Format(time.RFC3339))
+	}
+	return nil
 }
 
 // awaitLeaderTime waits up to maxClockLead for the log's time to reach timeMS.

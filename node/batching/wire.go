@@ -11,6 +11,7 @@ const (
 	entryEpoch       = 3
 	entryBatches     = 4
 	entryEnds        = 5
+	entryWallOffset  = 6
 
 	batchOrigin      = 1
 	batchIncarnation = 2
@@ -47,6 +48,11 @@ func AppendEncodedEntry(dst []byte, formatLevel uint32, clockMS int64, epoch uin
 // should be the current replicated clock, so that time does not advance.
 func AppendEncodedExpiryEntry(dst []byte, formatLevel uint32, clockMS int64, epoch uint64, maxSessions int) []byte {
 	return appendUint(AppendEncodedEntry(dst, formatLevel, clockMS, epoch, nil), entryEnds, uint64(maxSessions))
+}
+
+// AppendEncodedWallOffset appends the field wall_offset_ms to an encoded fsmpb.Entry.
+func AppendEncodedWallOffset(entry []byte, offsetMS int64) []byte {
+	return appendUint(entry, entryWallOffset, protowire.EncodeZigZag(offsetMS))
 }
 
 func appendUint(dst []byte, field protowire.Number, value uint64) []byte {

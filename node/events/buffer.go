@@ -53,7 +53,7 @@ func New(limit int) *Buffer {
 }
 
 // AppendEntry adds the events of an applied entry. An entry without events for subscribers costs only a lock.
-func (b *Buffer) AppendEntry(index uint64, clockMS int64, events []fsm.Event) {
+func (b *Buffer) AppendEntry(index uint64, timeMS int64, events []fsm.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.last = index
@@ -62,7 +62,7 @@ func (b *Buffer) AppendEntry(index uint64, clockMS int64, events []fsm.Event) {
 	for i := range events {
 		if kind := slices.Index(subscribableEventKinds(), events[i].Kind); kind >= 0 {
 			e := ToPublicEvent(&events[i])
-			record := newEventRecord(kind, events[i].Cause, Offset{index, uint32(i)}, clockMS, &e, scratch[:])
+			record := newEventRecord(kind, events[i].Cause, Offset{index, uint32(i)}, timeMS, &e, scratch[:])
 			b.add(&record)
 			added = true
 		}

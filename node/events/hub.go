@@ -58,7 +58,7 @@ func (h *Hub) OnApply(a *fsm.ApplyResult) {
 		h.buffer.Reset(a.Index)
 		return
 	}
-	h.buffer.AppendEntry(a.Index, a.ClockMS, a.Events)
+	h.buffer.AppendEntry(a.Index, a.WallOffset.Time(a.ClockMS).UnixMilli(), a.Events)
 }
 
 // OnRestore empties the buffer after a snapshot has replaced the state.

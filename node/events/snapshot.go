@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -46,7 +45,7 @@ func (s *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
 		return batch, &session.Error{Code: session.CodeOverloaded,
 			Message: "the subscriber was too slow to read the snapshot"}
 	}
-	at := core.Time(s.snapshot.ClockMS())
+	at := s.snapshot.Time()
 	if s.resetReason != "" {
 		batch.Events = append(batch.Events, session.Event{Kind: session.EventReset, Time: at, Reason: s.resetReason})
 		s.resetReason = ""

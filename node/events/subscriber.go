@@ -139,7 +139,7 @@ func (s *subscriber) lastUpToDateTime() (time.Time, error) {
 	if err != nil || point.Age > core.MinIndexFreshness {
 		return time.Time{}, err
 	}
-	return core.Time(s.hub.core.NowMS()).Add(-point.Age), nil
+	return s.hub.core.WallTime(s.hub.core.NowMS()).Add(-point.Age), nil
 }
 
 // authorize repeats, for an open stream, the checks of a normal request: the key must be valid and the cluster must be
@@ -171,6 +171,6 @@ func (s *subscriber) authorize(ctx context.Context) error {
 func (s *subscriber) readyEvent() session.EventBatch {
 	s.readySent = true
 	return session.EventBatch{Events: []session.Event{
-		{Kind: session.EventReady, ID: s.begin.EventID(s.history), Time: core.Time(s.hub.core.NowMS())},
+		{Kind: session.EventReady, ID: s.begin.EventID(s.history), Time: s.hub.core.WallTime(s.hub.core.NowMS())},
 	}}
 }

@@ -34,7 +34,7 @@ func openAuditLog(t T, file string, logger *slog.Logger) *auditLog {
 
 func (l *auditLog) entry(a *fsm.ApplyResult) {
 	if l != nil {
-		l.RecordAppliedEntry(a.Index, a.ClockMS, a.Events)
+		l.RecordAppliedEntry(a.Index, audit.EntryTime{ClockMS: a.ClockMS, WallOffset: a.WallOffset}, a.Events)
 	}
 }
 
@@ -47,6 +47,6 @@ func (l *auditLog) history() func(context.Context, session.HistoryQuery) (sessio
 		if err := l.WaitWritten(ctx); err != nil {
 			return session.HistoryPage{}, err
 		}
-		return audit.ReadHistory(ctx, l.file, q)
+		return audit.ReadHistory(ctx, l.file, q, 0)
 	}
 }

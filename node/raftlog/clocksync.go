@@ -32,7 +32,8 @@ type clockReport struct {
 }
 
 // syncClock returns the time at which a new leader starts the cluster clock (leader time): the highest estimate among a
-// majority of voters, or the median of their wall clocks if none has had leader contact since it started.
+// majority of voters, or the time that matches the median of their wall clocks if none has had leader contact since it
+// started.
 func (l *leader) syncClock(ctx context.Context, epoch uint64) (us int64, err error) {
 	started := time.Now()
 	for {
@@ -82,7 +83,7 @@ func (l *leader) chooseInitialLeaderTime(reports []clockReport) int64 {
 		)
 	}
 	// With two clocks, use the earlier one: expiring a session late does less harm.
-	return walls[(len(walls)-1)/2]
+	return walls[(len(walls)-1)/2] - int64(l.log.machine.WallOffset())*1000
 }
 
 // queryClocks queries all voters concurrently, including this node.

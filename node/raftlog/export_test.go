@@ -28,8 +28,11 @@ func (t *leaderTimeClock) Slew(epoch uint64, offset int64, interval time.Duratio
 	t.slew(epoch, offset, interval)
 }
 
-// WallOffset exposes wallClockOffset.
-var WallOffset = wallClockOffset
+// WallLead exposes wallReading.lead, in µs.
+func WallLead(wall, from, to int64) int64 { return wallReading{wall, from, to}.lead(0).Microseconds() }
+
+// MajorityLead exposes majorityLead.
+var MajorityLead = majorityLead
 
 // StalenessTracker exposes the age of a node's data.
 type StalenessTracker = stalenessTracker

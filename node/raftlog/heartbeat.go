@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -18,8 +17,6 @@ const (
 	// heartbeatInterval is how often the leader sends its time and commit index to every node.
 	heartbeatInterval = 100 * time.Millisecond
 	heartbeatTimeout  = 2 * time.Second
-	// slewInterval is how often leader time is slewed toward the voters' wall clocks.
-	slewInterval = 10 * time.Second
 )
 
 // heartbeatSender sends the leader's heartbeats. The replies confirm its leadership and report the nodes' clocks.
@@ -29,10 +26,8 @@ type heartbeatSender struct {
 	mu        sync.Mutex
 	inFlight  map[string]bool // nodes with a pending heartbeat
 	confirmed leadershipConfirmation
-	offsets   map[string]int64       // wall clock minus leader time in µs, by voter
+	walls     map[string]wallReading // by voter
 	clocks    map[string]remoteClock // from the last reply
-
-	skewed map[string]bool // voters already warned about; used only by run's goroutine
 }
 
 // leadershipConfirmation records a time at which this node was known to be the leader, the commit index at that time,
@@ -62,22 +57,16 @@ func newHeartbeatSender(l *Log) *heartbeatSender { return &heartbeatSender{log: 
 func (h *heartbeatSender) run(ctx context.Context, epoch uint64) {
 	h.mu.Lock()
 	h.inFlight = map[string]bool{}
-	h.offsets = map[string]int64{}
+	h.walls = map[string]wallReading{}
 	h.clocks = map[string]remoteClock{}
 	h.confirmed = leadershipConfirmation{}
 	h.mu.Unlock()
-	h.skewed = map[string]bool{}
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
-	lastSlew := h.log.config.Clock.Monotonic()
 	for {
 		h.broadcast(ctx, epoch, &sending)
-		if now := h.log.config.Clock.Monotonic(); now-lastSlew >= slewInterval {
-			lastSlew = now
-			h.slewLeaderTime(epoch)
-		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -132,7 +121,7 @@ func (h *heartbeatSender) pruneLocked(members []cluster.Member) {
 	gone := func(id string) bool {
 		return !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
 	}
-	maps.DeleteFunc(h.offsets, func(id string, _ int64) bool { return gone(id) })
+	maps.DeleteFunc(h.walls, func(id string, _ wallReading) bool { return gone(id) })
 	maps.DeleteFunc(h.clocks, func(id string, _ remoteClock) bool { return gone(id) })
 	h.log.peers.retain(func(id string) bool { return !gone(id) })
 }
@@ -148,10 +137,11 @@ func (h *heartbeatSender) sendOne(
 	defer h.mu.Unlock()
 	delete(h.inFlight, m.ID)
 	if err != nil {
+		delete(h.walls, m.ID)
 		return
 	}
 	if receivedAt, _, ok := h.log.time.estimate(); ok && m.Suffrage == cluster.Voter {
-		h.offsets[m.ID] = wallClockOffset(reply.WallUs, sentAt, receivedAt)
+		h.walls[m.ID] = wallReading{wall: reply.WallUs, from: sentAt, to: receivedAt}
 	}
 	h.clocks[m.ID] = remoteClock{incarnation: reply.Incarnation, us: reply.ClockUs}
 	h.log.peers.recordReply(m.ID, reply, h.log.config.Clock.Monotonic())
@@ -190,47 +180,23 @@ func (h *heartbeatSender) countAckLocked(r *heartbeatRound, epoch uint64, m clus
 	}
 }
 
-// wallClockOffset returns how far a wall clock is definitely ahead of leader time (negative if behind), in µs. The
-// clock was read between sentAt and receivedAt in leader time, so any value in that range counts as correct. Comparing
-// with receivedAt alone would make every clock look late, more so under load, and slow time down.
-func wallClockOffset(wall, sentAt, receivedAt int64) int64 {
-	switch {
-	case wall < sentAt:
-		return wall - sentAt
-	case wall > receivedAt:
-		return wall - receivedAt
-	}
-	return 0
-}
-
-// slewLeaderTime adjusts leader time toward the median of the voters' wall clocks, including this node's.
-func (h *heartbeatSender) slewLeaderTime(epoch uint64) {
-	us, _, ok := h.log.time.estimate()
-	if !ok {
-		return
-	}
-	offsets := map[string]int64{h.log.cluster.NodeID(): h.log.config.Clock.Wall().UnixMicro() - us}
+// wallClocks returns the latest reading of each voter that responds, including this node, and the number of voters.
+func (h *heartbeatSender) wallClocks() (readings map[string]wallReading, voters int) {
+	before, _, _ := h.log.time.estimate()
+	wall := h.log.config.Clock.Wall().UnixMicro()
+	after, _, _ := h.log.time.estimate()
 	h.mu.Lock()
-	maps.Copy(offsets, h.offsets)
-	h.mu.Unlock()
-	all := slices.Sorted(maps.Values(offsets))
-	median := all[(len(all)-1)/2]
-	h.log.time.slew(epoch, median, slewInterval)
-	h.log.metrics.clockSpread.Set((time.Duration(all[len(all)-1]-all[0]) * time.Microsecond).Seconds())
-	h.warnSkewedClocks(offsets, median)
-}
-
-// warnSkewedClocks logs each voter whose wall clock is far from the median, once until it recovers.
-func (h *heartbeatSender) warnSkewedClocks(offsets map[string]int64, median int64) {
-	for id, offset := range offsets {
-		ahead := time.Duration(offset-median) * time.Microsecond
-		wrong := ahead.Abs() > maxClockSkew
-		if wrong && !h.skewed[id] {
-			h.log.logger.Warn("the clock of a node is wrong: check NTP there; sessions expire by the time of the other nodes",
-				slog.String("member", id), slog.Duration("ahead", ahead.Round(time.Second)))
+	defer h.mu.Unlock()
+	readings = maps.Clone(h.walls)
+	for _, m := range h.log.cluster.Members() {
+		if m.Suffrage == cluster.Voter {
+			voters++
 		}
-		h.skewed[id] = wrong
 	}
+	if readings != nil {
+		readings[h.log.cluster.NodeID()] = wallReading{wall: wall, from: before, to: after}
+	}
+	return readings, voters
 }
 
 // handleHeartbeat handles the leader's heartbeat. Staleness is measured on this node's own clock, over a round trip:

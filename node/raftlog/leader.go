@@ -80,6 +80,7 @@ func (l *leader) leadEpoch(ctx context.Context, epoch uint64, changed <-chan str
 	work.Go(func() { l.proposeLoop(ctx, epoch) })
 	work.Go(func() { l.expiryTickLoop(ctx, epoch) })
 	work.Go(func() { l.heartbeats.run(ctx, epoch) })
+	work.Go(func() { l.followWallClocks(ctx, epoch) })
 	work.Go(func() { l.log.hooks.Leading(ctx) })
 	work.Wait()
 }

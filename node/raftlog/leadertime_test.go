@@ -83,8 +83,31 @@ func TestWallOffset_ExcludesRoundTrip(t *testing.T) {
 	for _, c := range []struct{ wall, want int64 }{
 		{1000, 0}, {1010, 0}, {1400, 0}, {999, -1}, {1401, 1}, {1000 - second, -second}, {1400 + second, second},
 	} {
-		if got := raftlog.WallOffset(c.wall, 1000, 1400); got != c.want {
+		if got := raftlog.WallLead(c.wall, 1000, 1400); got != c.want {
 			t.Errorf("sent at 1000, received at 1400, the clock shows %d: %d ahead, want %d", c.wall, got, c.want)
+		}
+	}
+}
+
+func TestMajorityLead_IgnoresMinority(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		leads  []time.Duration
+		voters int
+		want   time.Duration
+	}{
+		{[]time.Duration{-9}, 1, -9},
+		{[]time.Duration{9}, 3, 0},
+		{[]time.Duration{0, 9}, 3, 0},
+		{[]time.Duration{-9, 0}, 3, 0},
+		{[]time.Duration{-9, 9}, 3, 0},
+		{[]time.Duration{0, 0, 9}, 3, 0},
+		{[]time.Duration{0, 7, 9}, 3, 7},
+		{[]time.Duration{-9, -7, 5}, 3, -7},
+		{[]time.Duration{0, 0, 9, 9}, 5, 0},
+	} {
+		if got := raftlog.MajorityLead(c.leads, c.voters); got != c.want {
+			t.Errorf("leads %v of %d voters: %d, want %d", c.leads, c.voters, got, c.want)
 		}
 	}
 }

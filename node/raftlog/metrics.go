@@ -47,6 +47,7 @@ func (l *Log) Collectors() []prometheus.Collector {
 
 func (l *Log) collectRaftMetrics(out metric.SampleWriter) {
 	out.Gauge("data_age_seconds", "Greatest possible age of this node's data; -1 when unknown.", l.stalenessSeconds())
+	out.Gauge("clock_offset_seconds", "The wall clock minus the replicated clock.", float64(l.machine.WallOffset())/1000)
 	out.Gauge("raft_term", "Raft's current term.", float64(l.cluster.Term()))
 	out.Gauge("raft_commit_index", "Last index known to be committed.", float64(l.cluster.CommitIndex()))
 	out.Gauge("raft_applied_index", "Last index applied.", float64(l.cluster.AppliedIndex()))

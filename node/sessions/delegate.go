@@ -72,7 +72,7 @@ func (s *DelegationService) Delegate(
 	r := fsm.SessionRecordFromResult(result)
 	return session.IssuedSession{
 		Key:          key.WithSessionNumber(r.Number),
-		Session:      toSession(r, s.core.NowMS()),
+		Session:      toSession(s.core, r, s.core.NowMS()),
 		Attributes:   s.responses.attributesOf(r),
 		ResponseMeta: s.core.ResponseMetaForWrite(index),
 	}, nil

@@ -124,7 +124,7 @@ func (s *DeviceService) challengeResponse(d fsm.DeviceBoundSession) contract.Dev
 	now := s.core.NowMS()
 	return contract.DeviceResponse{
 		IssuedSession: session.IssuedSession{
-			Session: toSession(d.SessionRecord, now), ResponseMeta: s.core.ResponseMetaForWrite(s.fsm.Index()),
+			Session: toSession(s.core, d.SessionRecord, now), ResponseMeta: s.core.ResponseMetaForWrite(s.fsm.Index()),
 		},
 		Challenge: refreshChallenge(d.Secret, d.ID, d.Key, core.Time(now)),
 	}

@@ -77,7 +77,7 @@ func (s *ListService) list(
 	list.Node = s.owner
 	now := s.core.NowMS()
 	for i, r := range page.Items {
-		list.Items[i] = toSession(r, now)
+		list.Items[i] = toSession(s.core, r, now)
 	}
 	if !page.Done {
 		list.NextCursor = s.encodeCursor(page.NextSeq, p.Newest)

@@ -30,7 +30,7 @@ func (s *RevocationService) RevokeIdentity(
 		TokenHash:   encodeIdentityHash(e.Token),
 	}
 	if e.Token != (contract.ProviderIdentityHash{}) {
-		revoke.TokenExpiryMs = e.TokenExpiry.UnixMilli()
+		revoke.TokenExpiryMs = s.fsm.WallOffset().ClockMS(e.TokenExpiry)
 	}
 	for _, realm := range e.Realms {
 		of := session.Application{Realm: realm}

@@ -29,8 +29,8 @@ func (rs *responder) checkResult(r fsm.SessionRecord, m session.ResponseMeta) se
 		r.Info.Groups = nil
 	}
 	return session.CheckResult{
-		Session: toSession(r, now), UserInfo: r.Info, GroupsExpired: expired,
-		At: core.Time(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: rs.attributesOf(r),
+		Session: toSession(rs.core, r, now), UserInfo: r.Info, GroupsExpired: expired,
+		At: rs.core.WallTime(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: rs.attributesOf(r),
 		ResponseMeta: m,
 	}
 }
@@ -53,7 +53,7 @@ func (rs *responder) issuedSession(key session.Key, r fsm.SessionRecord, index u
 	now := rs.core.NowMS()
 	key = key.WithSessionNumber(r.Number)
 	issued := session.IssuedSession{
-		Key: key, Session: toSession(r, now), Attributes: rs.attributesOf(r),
+		Key: key, Session: toSession(rs.core, r, now), Attributes: rs.attributesOf(r),
 		ResponseMeta:   rs.core.ResponseMetaForWrite(index),
 		CookieLifetime: rememberedCookieLifetime(r, now),
 	}
@@ -81,16 +81,16 @@ func (rs *responder) attributesOf(r fsm.SessionRecord) session.Attributes {
 }
 
 // toSession converts a record to its public form at nowMS.
-func toSession(r fsm.SessionRecord, nowMS int64) session.Session {
+func toSession(c *core.Core, r fsm.SessionRecord, nowMS int64) session.Session {
 	if r.Application == "" && username.IsAnonymousOwner(r.User) {
 		r.User, r.Anonymous = "", true
 	}
 	return session.Session{
 		ID: r.ID, Number: r.Number, User: r.User, Policy: r.Policy,
-		CreatedAt: core.Time(r.CreatedMS), LastUsedAt: core.Time(r.LastUseMS), ExpiresAt: expiresAt(r),
+		CreatedAt: c.WallTime(r.CreatedMS), LastUsedAt: c.WallTime(r.LastUseMS), ExpiresAt: expiresAt(c, r),
 		IdleTimeout: core.Milliseconds(r.IdleMS), Permanent: r.Permanent, Prompt: isInPromptPeriod(r, nowMS),
 		ClientAddress: r.Address, UserAgent: r.UserAgent, AttributesVersion: r.AttributesVersion,
-		AuthTime: core.Time(r.AuthMS), Methods: slices.Clone(r.Methods), Reserved: reservedAttributes(r.Attributes),
+		AuthTime: c.WallTime(r.AuthMS), Methods: slices.Clone(r.Methods), Reserved: reservedAttributes(r.Attributes),
 		Application: r.Application, Anonymous: r.Anonymous, Label: r.Label, Parent: r.Parent,
 		DeviceBound: r.DeviceBound, Audience: r.Audience,
 	}
@@ -101,7 +101,7 @@ func groupsExpired(r fsm.SessionRecord, nowMS int64) bool {
 }
 
 // expiresAt returns the earliest guaranteed expiry of r, or the zero time if it has none.
-func expiresAt(r fsm.SessionRecord) time.Time {
+func expiresAt(c *core.Core, r fsm.SessionRecord) time.Time {
 	end := r.AbsoluteExpiryMS
 	sooner := func(at int64) {
 		if end == 0 || at < end {
@@ -117,7 +117,7 @@ func expiresAt(r fsm.SessionRecord) time.Time {
 	if end == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(end).UTC()
+	return c.WallTime(end)
 }
 
 // isInPromptPeriod reports whether a session is in the last PromptPeriod before its inactivity timeout.

@@ -85,7 +85,7 @@ func (s *DelegationService) RedeemSiteCode(
 		return session.IssuedSession{}, err
 	}
 	return session.IssuedSession{
-		Key: key, Session: toSession(fsm.SessionRecordFromResult(result), s.core.NowMS()),
+		Key: key, Session: toSession(s.core, fsm.SessionRecordFromResult(result), s.core.NowMS()),
 		ResponseMeta: s.core.ResponseMetaForWrite(index),
 	}, nil
 }

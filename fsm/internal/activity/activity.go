@@ -98,7 +98,7 @@ func (t *Table) Day(nowMS int64) []session.ActivityStep {
 	out := make([]session.ActivityStep, len(day.intervals))
 	for i, in := range day.intervals {
 		out[i] = session.ActivityStep{
-			Begin:  time.UnixMilli((first + int64(i)) * intervalMS).UTC(),
+			Begin:  t.env.WallOffset.Time((first + int64(i)) * intervalMS),
 			Logins: int(in.logins), Rejected: int(in.failedLogins), Sessions: int(in.sessions), Ends: map[string]int{},
 		}
 		for cause, n := range in.ends {

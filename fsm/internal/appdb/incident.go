@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -26,13 +25,13 @@ func (t *Table) countIncident(a *Application, kind session.IncidentKind, detail 
 	t.putInternalKey(a, incidentDatabase, name, encodeNumbers(count, uint64(t.env.ClockMS)))
 }
 
-func (a *Application) incidents() (all []session.Incident) {
+func (t *Table) incidents(a *Application) (all []session.Incident) {
 	for it := range a.databases[incidentDatabase].All() {
 		kind, detail, _ := strings.Cut(it.Name, " ")
 		value := stringValue(it)
 		all = append(all, session.Incident{
 			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(numberAt(value, 0)),
-			LastAt: time.UnixMilli(int64(numberAt(value, 1))).UTC(),
+			LastAt: t.env.WallOffset.Time(int64(numberAt(value, 1))),
 		})
 	}
 	slices.SortFunc(all, func(a, b session.Incident) int {

@@ -202,6 +202,9 @@ func (o *overlay) writesData() bool {
 // Now implements keyspace.Tx.
 func (o *overlay) Now() int64 { return o.now }
 
+// WallOffset implements keyspace.Tx.
+func (o *overlay) WallOffset() int64 { return int64(o.t.env.WallOffset) }
+
 func (o *overlay) random() *rand.ChaCha8 {
 	if o.entropy == nil {
 		o.entropy = rand.NewChaCha8(sha256.Sum256(o.tx.Seed))

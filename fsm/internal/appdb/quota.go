@@ -184,8 +184,9 @@ func (t *Table) DescribeAll() []session.Application {
 
 func (t *Table) describe(use memoryUse, a *Application) session.Application {
 	out := a.Describe()
+	out.CreatedAt = t.env.WallOffset.Time(out.CreatedAt.UnixMilli())
 	out.Usage = session.ApplicationUsage{
-		MemoryBytes: a.memoryBytes(), QuotaBytes: t.quota(use, a), Incidents: a.incidents(),
+		MemoryBytes: a.memoryBytes(), QuotaBytes: t.quota(use, a), Incidents: t.incidents(a),
 		UserSessions: a.userSessions, UnreadableSessions: a.unreadableSessions, UsersRecognised: a.recognisesUsers(),
 	}
 	for db := range keyspace.Databases {

@@ -39,8 +39,8 @@ func (a *Application) scriptTimes() scriptTimes {
 	return times
 }
 
-// TimeOperation returns the operation that replaces TIME in a transaction with scripts. It replies with the given Unix
-// microseconds, which must not precede [Script.EarliestTime].
+// TimeOperation returns the operation that replaces TIME in a transaction with scripts. It replies with the wall
+// clock's time at the given Unix microseconds of the replicated clock, which must not precede [Script.EarliestTime].
 func TimeOperation(micros int64) *fsmpb.Operation {
 	return &fsmpb.Operation{Name: opTime, Args: [][]byte{strconv.AppendInt(nil, micros, 10)}, InScript: true}
 }
@@ -62,7 +62,7 @@ func (o *overlay) time(arg string) (keyspace.Reply, error) {
 	}
 	o.charge(plainCommitCost) // see commitScriptTime
 	o.scriptTime = micros
-	return keyspace.TimeReply(micros), nil
+	return keyspace.TimeReply(micros + o.WallOffset()*1000), nil
 }
 
 // timeBuckets returns the buckets of the transaction's keys, or nil if it has not read the time.

@@ -67,6 +67,8 @@ func validateHeader(e *fsmpb.Entry, level uint32) error {
 		return fmt.Errorf("entry has format level %d, the cluster is at %d", e.FormatLevel, level)
 	case e.ClockMs < 0 || e.ClockMs > check.MaxClockMS:
 		return fmt.Errorf("entry has the clock %d, outside of 0 to %d", e.ClockMs, int64(check.MaxClockMS))
+	case e.GetWallOffsetMs() < -check.MaxClockMS || e.GetWallOffsetMs() > check.MaxClockMS:
+		return fmt.Errorf("entry has the wall offset %d, beyond ±%d", e.GetWallOffsetMs(), int64(check.MaxClockMS))
 	case e.MaxRemovals > MaxRemovals:
 		return fmt.Errorf("entry asks to remove %d sessions, at most %d are allowed", e.MaxRemovals, MaxRemovals)
 	case hasUnknownFields(e):

@@ -14,8 +14,9 @@ import (
 
 // Env is the context in which the current entry is applied. Package fsm advances it, and tables only read it.
 type Env struct {
-	ClockMS int64  // the replicated clock, in Unix milliseconds
-	Origin  string // the node whose batch is being applied
+	ClockMS    int64 // the replicated clock, in Unix milliseconds
+	WallOffset WallOffset
+	Origin     string // the node whose batch is being applied
 	// SnapshotGen is the generation of the newest snapshot that was running when the entry began; 0 = none.
 	SnapshotGen uint64
 	Hasher      mem.Hasher

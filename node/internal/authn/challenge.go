@@ -50,8 +50,8 @@ func (cs *Challenges) IssueChallenge(ctx context.Context, _ contract.Call) (cont
 	}
 	return contract.Challenge{
 		Text:         c.Text,
-		IssuedAt:     now.Truncate(time.Second),
-		ExpiresAt:    c.ExpiresAt,
+		IssuedAt:     cs.core.WallTime(now.UnixMilli()).Truncate(time.Second),
+		ExpiresAt:    cs.core.WallTime(c.ExpiresAt.UnixMilli()).Truncate(time.Second),
 		ResponseMeta: cs.core.ResponseMetaForRead(contract.Call{}, point),
 	}, nil
 }

@@ -88,7 +88,7 @@ func (sf *SecondFactors) use(
 		if err != nil {
 			return reason, err
 		}
-		valid = secondfactor.UseTOTPCode(factors, secret, proof.Code, core.Time(sf.core.NowMS()))
+		valid = secondfactor.UseTOTPCode(factors, secret, proof.Code, sf.core.WallTime(sf.core.NowMS()))
 	}
 	if !valid {
 		return reason, contract.ErrWrongSecondFactor()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/secondfactor"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -38,7 +37,7 @@ func (sf *SecondFactors) enroll(
 func (sf *SecondFactors) add(f *fsmpb.SecondFactors, t *factorToken, proof session.SecondFactorProof) (err error) {
 	if proof.Passkey == "" {
 		f.TotpStep = 0 // the last used time step belongs to the previous secret
-		if !secondfactor.UseTOTPCode(f, t.TOTPSecret, proof.Code, core.Time(sf.core.NowMS())) {
+		if !secondfactor.UseTOTPCode(f, t.TOTPSecret, proof.Code, sf.core.WallTime(sf.core.NowMS())) {
 			return contract.ErrWrongSecondFactor()
 		}
 		f.SealedTotpSecret, err = sf.sealing.SealTOTPSecret(f.Handle, t.TOTPSecret)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Time converts a time of the log, in milliseconds since the Unix epoch, to UTC.
+// Time converts a time of the log, in milliseconds since the Unix epoch, to UTC. See also Core.WallTime.
 func Time(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
 
 // Milliseconds converts a duration of the log.

@@ -66,6 +66,10 @@ func (c *Core) CheckNotMigrating() error {
 	return nil
 }
 
+// WallTime returns the wall clock's time at a time of the replicated clock. Every time that leaves the server, or that
+// is compared with another system's, goes through it.
+func (c *Core) WallTime(clockMS int64) time.Time { return c.fsm.WallOffset().Time(clockMS) }
+
 // NowMS returns this node's estimate of the replicated clock, which also advances between entries.
 func (c *Core) NowMS() int64 {
 	return max(c.fsm.ClockMS(), c.log.NowMS())
