@@ -60,6 +60,9 @@ func (t *testbed) hydrastore(ctx context.Context, p *target) error {
 		if redis != nil {
 			flags = append(flags, redisFlag+redis[i])
 		}
+		if redis != nil && help.has(unencryptedFlag) {
+			flags = append(flags, unencryptedFlag)
+		}
 		if t.tls != nil {
 			flags = append(flags, "--api-tls-cert-file="+t.cert.Cert, "--api-tls-key-file="+t.cert.Key)
 		}
@@ -76,6 +79,9 @@ func (t *testbed) hydrastore(ctx context.Context, p *target) error {
 
 // redisFlag sets a node's Redis protocol address.
 const redisFlag = "--protocols-redis-listen="
+
+// unencryptedFlag lets a node serve the Redis protocol without encryption at rest, which the other products lack.
+const unencryptedFlag = "--protocols-redis-allow-unencrypted"
 
 // hydrastoreFlags returns the servers' API addresses and each server's storage flags.
 func (t *testbed) hydrastoreFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {

@@ -127,6 +127,7 @@ func (g *sentinelGroup) startHydrastore(ctx context.Context, l *testbed) error {
 			"--peer-listen=" + h.ip + ":8701", "--gossip-listen=" + h.ip + ":8702", "--gossip-keys-file=" + keys,
 			"--cluster-join=" + join, "--cluster-bootstrap-expect=3", redisFlag + h.ip + ":" + dataPort,
 			"--protocols-sentinel-listen=" + h.ip + ":" + sentinelPort, "--protocols-sentinel-master-name=" + masterName,
+			unencryptedFlag,
 		}
 		if err := h.start(ctx, &g.target, "node", append(flags, l.settings...)...); err != nil {
 			return err

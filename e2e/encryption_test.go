@@ -101,6 +101,7 @@ func (x *theft) configureKeys(keys fields) {
 		settings["encryption"] = keys
 		if keys == nil {
 			delete(settings, "encryption")
+			settings["protocols"].(fields)["redis"].(fields)["allow_unencrypted"] = true
 		}
 	}
 	x.configure(0, x.peers(), 1)
@@ -136,7 +137,7 @@ func (x *theft) do(args ...any) any {
 }
 
 // The numbers of kinds of planted secrets in the log, and in the state.
-const loggedKinds, storedKinds = 8, 6
+const loggedKinds, storedKinds = 9, 7
 
 func (x *theft) plant() {
 	secret := func(kind string) string {
@@ -146,6 +147,7 @@ func (x *theft) plant() {
 	}
 	id := secret("session ID")
 	x.do("SET", "sess:"+id, annsSession(id), "EX", 3600)
+	x.do("SET", "sess:"+secret("session name"), annsSession("other"), "EX", 3600)
 	x.do("SADD", "index", secret("set member"))
 	x.do("HSET", "tokens", secret("hash field"), secret("hash value"))
 	x.do("SET", "lock:"+secret("key name")+":x", 1)

@@ -108,10 +108,11 @@ func (c *cluster) configure(i int, peers []string) string {
 		"gossip": fields{
 			"listen": testutil.ReserveAddress(c.t), "keys": []string{"dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="},
 		},
-		"cluster":   fields{"join": peers, "bootstrap_expect": len(peers), "heartbeat_timeout": c.heartbeatTimeout.String()},
-		"protocols": protocols,
-		"limits":    fields{"request_timeout": "20s"},
-		"log":       fields{"requests": false},
+		"cluster":    fields{"join": peers, "bootstrap_expect": len(peers), "heartbeat_timeout": c.heartbeatTimeout.String()},
+		"protocols":  protocols,
+		"encryption": fields{"keys": []string{"dGhlIGtleSBvZiB0aGUgZGF0YSBvZiBhbGwgdGVzdHM="}},
+		"limits":     fields{"request_timeout": "20s"},
+		"log":        fields{"requests": false},
 	})
 	if err != nil {
 		c.t.Fatal(err)

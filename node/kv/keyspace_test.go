@@ -194,6 +194,7 @@ func (sc *scenario) configure(setting, value string, _ bool) {
 }
 
 func (sc *scenario) saveBackup() {
+	synctest.Wait() // for the reclassification that follows the detection of a profile
 	saved, err := sc.s.Backup(sc.t.Context(), operator)
 	sc.ok(err)
 	sc.ok(saved.WriteBackup(&sc.backup))

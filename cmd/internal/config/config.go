@@ -88,6 +88,7 @@ type Protocols struct {
 	NetX                   bool
 	NetXPath               string
 	RedisListen            string // host:port; "" = disabled
+	RedisAllowUnencrypted  bool   // the Redis port is served even without encryption at rest
 	RedisAdvertise         string // host:port that the Sentinel gives to clients; "" = the bound address
 	SentinelListen         string // host:port; "" = disabled. Cluster.SentinelAddress is the advertised address.
 	SentinelMasterName     string

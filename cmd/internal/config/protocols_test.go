@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/faircom"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -84,6 +85,11 @@ func TestLoad_ProtocolsOffByDefault(t *testing.T) {
 }
 
 // The Redis protocol is off by default and on in dev, and conflicting settings are reported.
+// keysEnviron returns an environment with a new encryption key, after the given ones.
+func keysEnviron(first string) []string {
+	return []string{"HYDRASTORE_ENCRYPTION_KEYS=" + first + encryption.NewKey()}
+}
+
 func TestLoad_RedisProtocol(t *testing.T) {
 	t.Parallel()
 	type flags = map[string]string
@@ -91,8 +97,18 @@ func TestLoad_RedisProtocol(t *testing.T) {
 		in   config.Sources
 		want string // the address, or a part of the error
 	}{
-		"server":          {config.Sources{}, ""},
-		"server, enabled": {config.Sources{Flags: flags{"protocols.redis.listen": ":8703"}}, ":8703"},
+		"server": {config.Sources{}, ""},
+		"encrypted": {
+			config.Sources{Flags: flags{"protocols.redis.listen": ":8703"}, Environ: keysEnviron("")}, ":8703",
+		},
+		"not encrypted": {config.Sources{Flags: flags{"protocols.redis.listen": ":8703"}}, "needs encryption at rest"},
+		"being decrypted": {
+			config.Sources{Flags: flags{"protocols.redis.listen": ":8703"}, Environ: keysEnviron("none,")},
+			"needs encryption at rest",
+		},
+		"opted out": {
+			config.Sources{Flags: flags{"protocols.redis.listen": ":8703", "protocols.redis.allow_unencrypted": "true"}}, ":8703",
+		},
 		"dev":             {config.Sources{Dev: true}, "127.0.0.1:8703"},
 		"dev, turned off": {config.Sources{Dev: true, Flags: flags{"protocols.redis.listen": ""}}, ""},
 		"dev, where each node serves its own sessions": {
@@ -112,7 +128,7 @@ func TestLoad_RedisProtocol(t *testing.T) {
 		if got := c.Protocols.RedisListen; err == nil && got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
-		if err != nil && (test.want == "" || !strings.Contains(err.Error(), test.want)) {
+		if err != nil && (test.want == "" || test.want == ":8703" || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: got %v, want %q", name, err, test.want)
 		}
 	}
@@ -141,7 +157,7 @@ func TestLoad_Sentinel(t *testing.T) {
 			key, value, _ := strings.Cut(setting, "=")
 			flags[key] = value
 		}
-		c, err := config.Load(config.Sources{Flags: flags})
+		c, err := config.Load(config.Sources{Flags: flags, Environ: keysEnviron("")})
 		got := "[" + c.Protocols.RedisAdvertise + " " + c.Cluster.SentinelAddress + "]"
 		if err != nil {
 			got = err.Error()

@@ -308,7 +308,11 @@ func (l *loader) protocolSettings() []Setting {
 		{Key: "protocols.redis.listen", DevDefault: "127.0.0.1:" + strconv.Itoa(RedisPort),
 			value: stringParser().withValidation(skipEmptyString(checkListenAddress)).bindTo(&p.RedisListen),
 			Help: "Listen address of the Redis protocol, such as `:8703`, for [applications](applications.md) whose session " +
-				"library uses Redis. It uses TLS if `api.tls` is set. Default: disabled."},
+				"library uses Redis. It uses TLS if `api.tls` is set, and requires encryption at rest. Default: disabled."},
+		{Key: "protocols.redis.allow_unencrypted", Default: "false", requires: "protocols.redis.listen",
+			value: boolParser().bindTo(&p.RedisAllowUnencrypted),
+			Help: "Serve the Redis protocol without [encryption at rest](operations.md#encryption-at-rest). The stored data " +
+				"and backups then contain the applications' session IDs in clear."},
 		{Key: "protocols.redis.advertise", requires: "protocols.sentinel.listen",
 			value: stringParser().withValidation(skipEmptyString(checkDialAddress)).bindTo(&p.RedisAdvertise),
 			Help: "host:port of this node's Redis port, which its Sentinel gives to clients. Default: " +

@@ -29,6 +29,7 @@ func (l *loader) validate() {
 	l.validateLimits()
 	l.validateAPI()
 	l.validateProtocols()
+	l.validateRedisEncryption()
 	l.validateSentinel()
 	l.validateAuthenticators()
 	l.validateOIDC()
@@ -214,6 +215,18 @@ func (l *loader) validateProtocols() {
 		}
 		p.RedisListen = "" // the default of dev does not apply
 	}
+}
+
+// validateRedisEncryption requires encryption at rest for the Redis port, because the names of keys contain session IDs.
+func (l *loader) validateRedisEncryption() {
+	p := &l.config.Protocols
+	isEncrypted := l.config.Cluster.EncryptionKeys.Enabled() || l.in.Dev // dev generates a key
+	if p.RedisListen == "" || isEncrypted || p.RedisAllowUnencrypted {
+		return
+	}
+	l.addProblem("protocols.redis.listen", "needs encryption at rest, because the applications' keys contain session IDs: "+
+		"run `hydrastore encryption init FILE` (with --existing-data if the node has data) and set encryption.keys_file. "+
+		"To store them in clear, set protocols.redis.allow_unencrypted: true")
 }
 
 // validateSentinel derives the two addresses that the Sentinel gives to clients.

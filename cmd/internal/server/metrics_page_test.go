@@ -50,6 +50,7 @@ func scrapeWith(t *testing.T, backend string, settings map[string]string) string
 		"node.data_dir": dir, "api.listen": "127.0.0.1:0", "api.drain_delay": "0s", "storage.type": backend,
 		"audit.file": filepath.Join(dir, "audit.log"), "protocols.netx": "true",
 		"protocols.redis.listen": testutil.ReserveAddress(t), "protocols.sentinel.listen": "127.0.0.1:0",
+		"protocols.redis.allow_unencrypted": "true",
 	}
 	if backend == config.BackendRaft {
 		flags["peer.listen"], flags["gossip.listen"] = "127.0.0.1:0", "127.0.0.1:0"

@@ -63,6 +63,7 @@ func TestTLS_FailedHandshakesAreLoggedAndCounted(t *testing.T) {
 	s, log := startLogged(t, map[string]string{
 		"api.tls.cert_file": certFile, "api.tls.key_file": keyFile,
 		"api.admin_listen": free[0], "protocols.redis.listen": free[1], "peer.listen": free[2],
+		"protocols.redis.allow_unencrypted": "true",
 	})
 	for _, address := range append([]string{s.Address()}, free...) {
 		for range 2 {

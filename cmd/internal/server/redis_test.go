@@ -19,7 +19,10 @@ import (
 func TestRedisProtocol(t *testing.T) {
 	t.Parallel()
 	dir := newDataDir(t)
-	c := settingsIn(t, dir, map[string]string{"protocols.redis.listen": "127.0.0.1:0", "limits.application_value": "1KiB"})
+	c := settingsIn(t, dir, map[string]string{
+		"protocols.redis.listen": "127.0.0.1:0", "protocols.redis.allow_unencrypted": "true",
+		"limits.application_value": "1KiB",
+	})
 	s, err := server.Start(t.Context(), server.Options{
 		Config: c, AdminPassword: adminPassword, Version: "v1", Logger: newLogger(&logBuffer{},
 			c.Log), Fatal: fatal(t),
