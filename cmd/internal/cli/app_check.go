@@ -18,6 +18,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 	var file string
 	var o profile.Options
 	var maxKeys int
+	ca := redisCAFlags{program: p}
 	c := &cobra.Command{
 		Use: "check --from-file FILE", Short: "Inspect an existing Redis before a migration", Args: cobra.NoArgs,
 		Long: "Samples an existing Redis and reports the framework, the share of sessions with a user, unsupported\n" +
@@ -27,7 +28,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 			if file == "" || maxKeys < 1 {
 				return usageErrorf("app check: --from-file is required, and --sample must be positive")
 			}
-			from, err := readRedisURLs(file)
+			from, err := ca.readSources(file)
 			if err != nil {
 				return err
 			}
@@ -41,6 +42,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&file, "from-file", "", "file with one URL for each database: redis://NAME:PASSWORD@HOST:PORT/0")
+	ca.register(c)
 	c.Flags().IntVar(&maxKeys, "sample", 20_000, "number of keys to sample in each database")
 	c.Flags().StringVar(&o.Framework, "framework", "", "try this profile instead of detecting one")
 	c.Flags().StringVar(&o.UserField, "user-field", "", "try this path to the user ID")

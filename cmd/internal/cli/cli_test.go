@@ -150,9 +150,9 @@ func TestCommands(t *testing.T) {
 			requests: `PATCH /v1/applications/shop {"eviction":"anonymous","framework":"express","max_memory_bytes":0,` +
 				`"policy":"application","profile":"","realm":"","scripts":true,"session_patterns":[],"user_field":""}`,
 		},
-		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.2 KiB of 64 MiB"}},
+		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.3 KiB of 64 MiB"}},
 		{line: "app show shop", out: []string{
-			"session patterns  sess:{id}", "scripts           false", "max memory        64 MiB", "2.2 KiB of 64 MiB",
+			"session patterns  sess:{id}", "scripts           false", "max memory        64 MiB", "2.3 KiB of 64 MiB",
 			"plain keys        7",
 		}},
 		{line: "app show shop -o json", out: []string{
@@ -485,7 +485,7 @@ func TestCommands_UsageErrors(t *testing.T) {
 		{line: "whoami --user ada --password-file -", code: cli.ExitUsage, want: "there is no password in the first line"},
 		{line: "restore - --sessions keep --socket /none", code: cli.ExitUnavailable, want: "Nothing was changed."},
 		{line: "restore x --sessions keep", code: cli.ExitUsage, want: "use --socket FILE"},
-		{line: "whoami --ca-file /none", code: cli.ExitUsage, want: "--ca-file: open /none"},
+		{line: "whoami --ca-file /none", code: cli.ExitUsage, want: "CA file: open /none"},
 		{
 			line: "whoami --session-key hello",
 			code: cli.ExitUnauthenticated,

@@ -201,15 +201,23 @@ func loadTLSConfig(file string) (*tls.Config, error) {
 	if file == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, usageErrorf("--ca-file: %v", err)
-	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(text) {
-		return nil, usageErrorf("--ca-file: %s contains no PEM certificate", file)
+	if err := addCertificates(roots, file); err != nil {
+		return nil, err
 	}
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
+}
+
+// addCertificates adds the PEM certificates of a CA file to roots.
+func addCertificates(roots *x509.CertPool, file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return usageErrorf("CA file: %v", err)
+	}
+	if !roots.AppendCertsFromPEM(text) {
+		return usageErrorf("CA file: %s contains no PEM certificate", file)
+	}
+	return nil
 }
 
 // authenticate sets r's session key, taken from the flag, a new login, the environment or the saved login. temporary is

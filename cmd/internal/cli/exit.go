@@ -122,6 +122,9 @@ func printError(w io.Writer, err error) {
 		}
 	default:
 		fmt.Fprintf(w, "hydrastore: %v\n", err)
+		if errors.As(err, new(x509.UnknownAuthorityError)) {
+			fmt.Fprintln(w, certificateHint(err))
+		}
 	}
 }
 

@@ -1,13 +1,9 @@
 package cli
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +14,7 @@ import (
 func (p *Program) importCommand() *cobra.Command {
 	var from, to string
 	var o importer.Options
+	ca := redisCAFlags{program: p}
 	c := &cobra.Command{
 		Use:   "import --from-file FILE --to-file FILE",
 		Short: "Import a running application's sessions from Redis",
@@ -45,10 +42,10 @@ imported again. A session that ended in Redis between two runs is deleted from H
 				return usageErrorf("import: --from-file and --to-file are required")
 			}
 			var err error
-			if o.From, err = readRedisURLs(from); err != nil {
+			if o.From, err = ca.readSources(from); err != nil {
 				return err
 			}
-			targets, err := readRedisURLs(to)
+			targets, err := ca.readTargets(to)
 			if err != nil {
 				return err
 			}
@@ -79,40 +76,11 @@ imported again. A session that ended in Redis between two runs is deleted from H
 	}
 	c.Flags().StringVar(&from, "from-file", "", "file with the source Redis URL: redis://NAME:PASSWORD@HOST:PORT/0")
 	c.Flags().StringVar(&to, "to-file", "", "file with the application's new URL, including its key")
+	ca.register(c)
 	c.Flags().StringSliceVar(&o.Prefixes, "prefix", nil, "copy only keys with this prefix (default: all)")
 	c.Flags().StringVar(&o.CheckpointFile, "checkpoint-file", "",
 		"file that records the imported keys (default: --from-file with the suffix .checkpoint)")
 	return c
-}
-
-// readRedisURLs reads a file with one URL per line. Errors omit the URLs, which contain passwords.
-func readRedisURLs(path string) ([]importer.URL, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, usageErrorf("%s cannot be read: %v", path, errors.Unwrap(err))
-	}
-	defer file.Close()
-	var all []importer.URL
-	lines := bufio.NewScanner(file)
-	for n := 1; lines.Scan(); n++ {
-		line := strings.TrimSpace(lines.Text())
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-		o, err := importer.ParseURL(line)
-		if err != nil {
-			return nil, usageErrorf("line %d of %s is not a URL like redis://NAME:PASSWORD@HOST:PORT/DATABASE. In a password, "+
-				"escape characters such as / and @ as %%2F and %%40", n, path)
-		}
-		all = append(all, o)
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
-	}
-	if len(all) == 0 {
-		return nil, usageErrorf("no URL in %s", path)
-	}
-	return all, nil
 }
 
 // printImportSummary prints the number of keys for each outcome.
