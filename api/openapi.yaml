@@ -2517,7 +2517,7 @@ components:
       type: object
       required:
         [name, framework, profile, warnings, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field,
-         realm, sessions, usage, created_at]
+         realm, sessions, usage, notes, created_at]
       properties:
         name: {type: string}
         framework: {$ref: "#/components/schemas/Framework"}
@@ -2536,6 +2536,10 @@ components:
           type: array
           items: {type: string}
           description: Why a revocation may leave a user of this application logged in, and the remedy.
+        notes:
+          type: array
+          items: {type: string}
+          description: Settings that the operator may want to change. Commands are enclosed in backticks.
     Framework:
       type: string
       description: |
@@ -2549,7 +2553,7 @@ components:
       items: {type: string}
       description: |
         Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
-        and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
+        and a leading `*` any text, as in `myapp:{id}`. All other keys are plain keys.
     MaxMemoryBytes:
       type: integer
       format: int64
@@ -2563,7 +2567,9 @@ components:
         fail with `OOM`.
     ApplicationUsage:
       type: object
-      required: [memory_bytes, quota_bytes, users_recognised, user_sessions, unreadable_sessions, plain_keys, incidents]
+      required:
+        [memory_bytes, quota_bytes, users_recognised, user_sessions, unreadable_sessions, sessions_without_ttl,
+         plain_keys, incidents]
       properties:
         memory_bytes:
           type: integer
@@ -2578,6 +2584,10 @@ components:
           description: A session has had a user under the current profile. Until then, no session is evicted.
         user_sessions: {type: integer, description: Sessions with a recognised user.}
         unreadable_sessions: {type: integer, description: Sessions whose last value the profile could not parse.}
+        sessions_without_ttl:
+          type: integer
+          x-go-name: SessionsWithoutTTL
+          description: Sessions to which the library gave no TTL. They end only if the policy has a timeout.
         plain_keys: {type: integer, description: Keys that are not sessions.}
         incidents:
           type: array

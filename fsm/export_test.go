@@ -16,7 +16,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // exported is everything that a machine exports for a migration.
@@ -224,7 +223,7 @@ func TestMigration_PreservesBehaviour(t *testing.T) {
 			after := before.migrated(first.m.MigrationStatus().AtMS)
 			after.bans, after.tombstones = before.bans, before.tombstones
 			maps.DeleteFunc(after.bans, func(_ modelBan, until int64) bool { return until <= first.m.ClockMS() })
-			maps.DeleteFunc(after.tombstones, func(_ session.KeyHash, end *modelTombstone) bool {
+			maps.DeleteFunc(after.tombstones, func(_ modelAppKey, end *modelTombstone) bool {
 				end.seq = 0
 				return end.until <= first.m.ClockMS()
 			})

@@ -154,7 +154,9 @@ func goldenMigration() []goldenStep {
 		},
 		{"import_keys", &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
 			Origin: origin, ImportId: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)},
-			Tombstones: []*fsmpb.Tombstone{{Name: bytesOf(hashOf(7)), User: bytesOf(idOf(7)), ExpireAt: start + 600_000}}}}}},
+			Tombstones: []*fsmpb.Tombstone{{
+				Application: "shop", Name: bytesOf(hashOf(7)), User: bytesOf(idOf(7)), ExpireAt: start + 600_000,
+			}}}}}},
 		{"finish_import", finishRestore(3, origin, 3, 6)},
 		{"close_cluster", closeCluster()},
 		{"open_cluster", openClosing(1)},

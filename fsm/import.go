@@ -278,8 +278,9 @@ func (s *state) removeRestoredRevokedSessions() {
 	if !s.applications.HasBans() {
 		return
 	}
+	keys := sessionKeys{s}
 	for slot, r := range s.sessions.all() {
-		if r.belongsToApplication() && s.applications.IsBanned(r.key, string(s.users.name(r.user))) {
+		if r.belongsToApplication() && s.applications.IsBanned(keys.describe(slot)) {
 			s.removeAndReport(slot, CauseRevoked)
 		}
 	}

@@ -42,7 +42,9 @@ func (k sessionKeys) end(r *sessionRec, cause SessionEndCause) (end appdb.End) {
 	}
 	if end.Revoked || k.s.users.isBulkRevoked(k.s.users.at(r.user), r) {
 		end.Revoked = true
-		end.TimeoutMS = k.s.timers.deadlineMS(r) - r.lastUseMS
+		if deadlineMS := k.s.timers.deadlineMS(r); deadlineMS != forever {
+			end.TimeoutMS = deadlineMS - r.lastUseMS
+		}
 	}
 	return end
 }
@@ -112,6 +114,23 @@ func (k sessionKeys) Timers(ref appdb.SessionRef) appdb.Timers {
 		IdleMS:       s.timers.idleTimeoutMS(r),
 		InactivityMS: s.timers.inactivityTimeoutMS(r),
 		WindowMS:     s.timers.touchWindowMS(r),
+	}
+}
+
+func (k sessionKeys) PolicyTimeouts(ref appdb.SessionRef) appdb.PolicyTimeouts {
+	r := k.s.sessions.at(sessionSlot(ref))
+	return k.s.policies.at(r.policy).sessionKeyTimeouts(r.createdMS)
+}
+
+func (k sessionKeys) NewSessionTimeouts(app *appdb.Application, nowMS int64) appdb.PolicyTimeouts {
+	_, p := k.s.policies.find(app.Settings().Policy)
+	return p.sessionKeyTimeouts(nowMS)
+}
+
+func (p *policy) sessionKeyTimeouts(createdMS int64) appdb.PolicyTimeouts {
+	return appdb.PolicyTimeouts{
+		IdleMS: p.IdleTimeout.Milliseconds(), InactivityMS: p.InactivityTimeout.Milliseconds(),
+		AbsoluteExpiryMS: zeroIfNeverExpires(p.absoluteExpiry(createdMS)),
 	}
 }
 

@@ -95,6 +95,8 @@ func (s *state) applyLoginOptions(
 	switch {
 	case p.BindAddress == session.BindStrict && len(c.Address) == 0, c.BindAddress && l.address == ([16]byte{}):
 		return errAddressRequired()
+	case !p.HasTimeout():
+		return session.Invalid("policy", "has no timeout, so it is only for sessions on the Redis port")
 	case c.Permanent && c.IdleMs != nil:
 		return session.Invalid("idle_timeout_s", "is not allowed for a permanent session")
 	case c.Permanent && !p.PermanentAllowed:

@@ -55,13 +55,21 @@ func (m *model) recordEnd(s *modelSession, cause fsm.SessionEndCause) {
 	}
 }
 
+// modelAppKey is a key of one application.
+type modelAppKey struct {
+	application string
+	hash        session.KeyHash
+}
+
+func (s *modelSession) applicationKey() modelAppKey { return modelAppKey{s.value.of.name, s.key} }
+
 type modelBan struct {
-	key  session.KeyHash
+	key  modelAppKey
 	user string
 }
 
 func (m *model) ban(s *modelSession) {
-	m.bans[modelBan{s.key, s.user.name}] = m.clock + max(600_000, s.deadline()-s.lastUse)
+	m.bans[modelBan{s.applicationKey(), s.user.name}] = m.clock + max(600_000, s.deadline()-s.lastUse)
 }
 
 func (m *model) awaitsBan(s *modelSession) bool {
@@ -75,13 +83,13 @@ func (m *model) banRevoked() {
 }
 
 func (m *model) isBanned(k foundKey, user string) bool {
-	return m.bans[modelBan{k.hash, user}] > m.clock || (m.awaitsBan(k.ended) && k.ended.user.name == user)
+	return m.bans[modelBan{k.modelAppKey, user}] > m.clock || (m.awaitsBan(k.ended) && k.ended.user.name == user)
 }
 
 const revokedSession = "NOPERM this session was revoked"
 
 func (m *model) addTombstone(s *modelSession) {
-	m.tombstones[s.key] = &modelTombstone{user: s.user.name, seq: s.seq, until: m.clock + 600_000}
+	m.tombstones[s.applicationKey()] = &modelTombstone{user: s.user.name, seq: s.seq, until: m.clock + 600_000}
 }
 
 func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
@@ -188,7 +196,7 @@ func (m *model) authorizeApplication(a *fsmpb.Caller, r *fsmpb.Result) *modelUse
 	return by.user
 }
 
-func (m *model) endOf(name session.KeyHash) *modelTombstone {
+func (m *model) endOf(name modelAppKey) *modelTombstone {
 	if e := m.tombstones[name]; e != nil && e.until > m.clock {
 		return e
 	}
@@ -218,13 +226,14 @@ const malformedOperation = "ERR malformed operation"
 
 // foundKey is a session key with what is recorded under it.
 type foundKey struct {
-	hash        session.KeyHash
+	modelAppKey
 	name        string
 	live, ended *modelSession
 	foreign     bool
 }
 
 func (m *model) lookup(of *modelUser, db uint32, key []byte) (k foundKey) {
+	k.application = of.name
 	k.name, k.hash = string(key), hashOfName(string(key), db)
 	switch s := m.byKey(k.hash[:]); {
 	case s == nil:
@@ -251,7 +260,7 @@ func (m *model) tombstoneOf(k foundKey) *modelTombstone {
 	if hasUser && (m.endCause(s) == fsm.CauseUser || m.endCause(s) == fsm.CauseAbsolute) {
 		return &modelTombstone{user: s.user.name, seq: s.seq}
 	}
-	return m.endOf(k.hash)
+	return m.endOf(k.modelAppKey)
 }
 
 func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspace.Reply, rejection string) {
@@ -264,7 +273,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 		return m.setValue(of, tx, k)
 	case op.Name == "get":
 		m.removeEnded(k)
-		if end := m.endOf(k.hash); end != nil {
+		if end := m.endOf(k.modelAppKey); end != nil {
 			end.observed = true
 		}
 		if s != nil {
@@ -373,7 +382,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		return reply, revokedSession
 	}
 	m.replace(k, owner == "")
-	if end := m.endOf(k.hash); end != nil && owner != "" {
+	if end := m.endOf(k.modelAppKey); end != nil && owner != "" {
 		end.succeeded = end.user != owner
 	}
 	s := &modelSession{

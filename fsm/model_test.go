@@ -55,7 +55,7 @@ type model struct {
 	logouts map[string]int64 // used logout tokens and their expiry
 
 	bans       map[modelBan]int64 // until when
-	tombstones map[session.KeyHash]*modelTombstone
+	tombstones map[modelAppKey]*modelTombstone
 }
 
 type modelUser struct {
@@ -153,7 +153,7 @@ func newModel(ends int) *model {
 		limits: modelLimits{onLimit: reject}, history: 1, networks: map[string]int64{}, origin: historyNodes[0],
 		logouts: map[string]int64{},
 		leases:  map[string]fsm.Lease{},
-		bans:    map[modelBan]int64{}, tombstones: map[session.KeyHash]*modelTombstone{},
+		bans:    map[modelBan]int64{}, tombstones: map[modelAppKey]*modelTombstone{},
 	}
 }
 

@@ -175,7 +175,7 @@ func TestTouchBatch_SessionKeyChangedMeanwhile(t *testing.T) {
 		{"nothing", nil, key, 55_000, "cart"},
 		{"a shorter TTL", ops{operation("pexpire", key, "20000")}, key, 15_000, "cart"},
 		{"a TTL that ends with the recorded one", ops{operation("pexpire", key, "50000")}, key, 45_000, "cart"},
-		{"no TTL", ops{operation("persist", key)}, key, -1, "cart"},
+		{"no TTL, so the idle timeout of the policy", ops{operation("persist", key)}, key, 1_795_000, "cart"},
 		{"another value", ops{keepTTL(key, "shop/ann")}, key, 55_000, "changed"},
 		{"another owner under the same TTL", ops{keepTTL(key, "shop/bob")}, key, 55_000, "changed"},
 		{"another name", ops{operation("rename", key, sessionKey(3))}, sessionKey(3), 55_000, "cart"},

@@ -36,6 +36,8 @@ type Application struct {
 	Usage     ApplicationUsage
 	// Warnings are sentences on why a revocation may leave a user logged in, with the remedy.
 	Warnings []string
+	// Notes are sentences on settings that the operator may want to change. Commands in them are enclosed in backticks.
+	Notes []string
 }
 
 // ApplicationWithKey is an application with a key, which is revealed here only.

@@ -10,6 +10,7 @@ type ApplicationUsage struct {
 
 	UserSessions       int // with a recognised user
 	UnreadableSessions int // sessions whose latest value could not be parsed, with or without a user
+	SessionsWithoutTTL int // they end only if the policy has a timeout
 	PlainKeys          int
 	MemoryBytes        int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
 	QuotaBytes         int64 // the effective memory quota; 0 = none, because the cluster's memory budget is not known yet

@@ -7,6 +7,9 @@ func (p Policy) EffectiveTouchWindow() time.Duration {
 	if p.TouchWindow != TouchWindowAuto {
 		return p.TouchWindow
 	}
+	if !p.HasTimeout() {
+		return MaxTouchWindow // only the TTL of each session limits it
+	}
 	return defaultTouchWindow(p.SlidingTimeout())
 }
 
@@ -29,3 +32,6 @@ func (p Policy) SlidingTimeout() time.Duration {
 	}
 	return min(p.IdleTimeout, p.InactivityTimeout)
 }
+
+// HasTimeout reports whether the policy ends sessions. Only the policy "application" may have no timeout.
+func (p Policy) HasTimeout() bool { return p.SlidingTimeout() != 0 || p.AbsoluteLifetime != 0 }

@@ -14,10 +14,11 @@ func FromApplication(a session.Application) Application {
 		Name: a.Name, Policy: a.Policy, UserField: a.UserField, Realm: a.Realm, Framework: a.Framework, Profile: a.Profile,
 		SessionPatterns: nonNilSlice(a.SessionPatterns), MaxMemoryBytes: a.MaxMemoryBytes, Scripts: !a.ScriptsDisabled,
 		Eviction: cmp.Or(a.Eviction, session.EvictAnonymous), Warnings: nonNilSlice(a.Warnings), Sessions: a.Sessions,
-		CreatedAt: Timestamp(a.CreatedAt),
+		Notes: nonNilSlice(a.Notes), CreatedAt: Timestamp(a.CreatedAt),
 		Usage: ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
+			SessionsWithoutTTL: u.SessionsWithoutTTL,
 			Incidents: mapSlice(u.Incidents, func(i session.Incident) Incident {
 				return Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: Timestamp(i.LastAt)}
 			}),
@@ -31,10 +32,11 @@ func (m Application) ToDomain() session.Application {
 	return session.Application{
 		Name: m.Name, Policy: m.Policy, UserField: m.UserField, Realm: m.Realm, Framework: m.Framework, Profile: m.Profile,
 		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, ScriptsDisabled: !m.Scripts,
-		Eviction: m.Eviction, Warnings: m.Warnings, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt),
+		Eviction: m.Eviction, Warnings: m.Warnings, Notes: m.Notes, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt),
 		Usage: session.ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
+			SessionsWithoutTTL: u.SessionsWithoutTTL,
 			Incidents: mapSlice(u.Incidents, func(i Incident) session.Incident {
 				return session.Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
 			}),

@@ -225,7 +225,10 @@ type Application struct {
 	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
 	MaxMemoryBytes MaxMemoryBytes `json:"max_memory_bytes"`
 	Name           string         `json:"name"`
-	Policy         string         `json:"policy"`
+
+	// Notes Settings that the operator may want to change. Commands are enclosed in backticks.
+	Notes  []string `json:"notes"`
+	Policy string   `json:"policy"`
 
 	// Profile The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
 	Profile Profile `json:"profile"`
@@ -235,7 +238,7 @@ type Application struct {
 	Scripts bool `json:"scripts"`
 
 	// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
-	// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
+	// and a leading `*` any text, as in `myapp:{id}`. All other keys are plain keys.
 	SessionPatterns SessionPatterns `json:"session_patterns"`
 
 	// Sessions The number of active sessions.
@@ -277,7 +280,7 @@ type ApplicationChange struct {
 	Scripts *bool `json:"scripts,omitempty"`
 
 	// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
-	// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
+	// and a leading `*` any text, as in `myapp:{id}`. All other keys are plain keys.
 	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
 	// UserField The path of the user id in a session's value, such as `passport.user`. Default: the profile's setting.
@@ -302,6 +305,9 @@ type ApplicationUsage struct {
 
 	// QuotaBytes The effective quota. 0 until the cluster has a memory budget.
 	QuotaBytes int64 `json:"quota_bytes"`
+
+	// SessionsWithoutTTL Sessions to which the library gave no TTL. They end only if the policy has a timeout.
+	SessionsWithoutTTL int `json:"sessions_without_ttl"`
 
 	// UnreadableSessions Sessions whose last value the profile could not parse.
 	UnreadableSessions int `json:"unreadable_sessions"`
@@ -824,7 +830,7 @@ type NewApplication struct {
 	Scripts *bool `json:"scripts,omitempty"`
 
 	// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
-	// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
+	// and a leading `*` any text, as in `myapp:{id}`. All other keys are plain keys.
 	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
 	// UserField The path of the user id in a session's value, such as `passport.user`. Default: the profile's setting.
@@ -1234,7 +1240,7 @@ type SessionPage struct {
 }
 
 // SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
-// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
+// and a leading `*` any text, as in `myapp:{id}`. All other keys are plain keys.
 type SessionPatterns = []string
 
 // SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response

@@ -46,7 +46,7 @@ func phpBreaks() map[property]string {
 func rubyClients() []client {
 	return []client{{
 		name: "redis-rack 2.1.2, Warden 1.2.8", dir: "ruby/redis-rack",
-		advice: "`expire_after`: without it, the policy says how long sessions live",
+		advice: "`expire_after`: without it, sessions never expire",
 		breaks: neitherListNorClear(), breaksOverRedis: redisAcceptsStaleWrites(),
 		command: func(_ *testing.T, appDir string) (*exec.Cmd, error) {
 			return fromDebian(appDir, []string{"ruby", "shop.rb"}, "ruby", "-rpuma", "-rredis-rack", "-rwarden", "-e", "")

@@ -7933,6 +7933,7 @@ type Tombstone struct {
 	Reads         uint32                 `protobuf:"varint,6,opt,name=reads,proto3" json:"reads,omitempty"`
 	PairsReads    bool                   `protobuf:"varint,7,opt,name=pairs_reads,json=pairsReads,proto3" json:"pairs_reads,omitempty"`
 	Superseded    bool                   `protobuf:"varint,8,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	Application   string                 `protobuf:"bytes,9,opt,name=application,proto3" json:"application,omitempty"` // for a ban, possibly one that no longer exists
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8021,6 +8022,13 @@ func (x *Tombstone) GetSuperseded() bool {
 		return x.Superseded
 	}
 	return false
+}
+
+func (x *Tombstone) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
 }
 
 // ImportKeys imports plain keys and tombstones, after the sessions. It skips records that are already stored.
@@ -10753,7 +10761,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\texpire_at\x18\x04 \x01(\x03R\bexpireAt\x12\x12\n" +
 	"\x04type\x18\x05 \x01(\rR\x04type\x12\x1a\n" +
 	"\belements\x18\x06 \x03(\fR\belements\x12\x16\n" +
-	"\x06offset\x18\a \x01(\x04R\x06offset\"\xcb\x01\n" +
+	"\x06offset\x18\a \x01(\x04R\x06offset\"\xed\x01\n" +
 	"\tTombstone\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\fR\x04user\x12\x10\n" +
@@ -10765,7 +10773,8 @@ const file_fsm_proto_rawDesc = "" +
 	"pairsReads\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\b \x01(\bR\n" +
-	"superseded\"\xb1\x01\n" +
+	"superseded\x12 \n" +
+	"\vapplication\x18\t \x01(\tR\vapplication\"\xb1\x01\n" +
 	"\n" +
 	"ImportKeys\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x120\n" +

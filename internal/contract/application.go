@@ -35,7 +35,7 @@ const (
 	MaxApplicationValueBytes     = 4 << 20
 	// TombstoneLifetime is how long after a logout a stale write of the session is suppressed.
 	TombstoneLifetime = 10 * time.Minute
-	// MaxTombstones bounds the tombstones of the cluster. The one that expires first is dropped.
+	// MaxTombstones bounds the tombstones of the cluster. At the limit, the application that has the most loses one.
 	MaxTombstones = 1_000_000
 )
 
@@ -133,4 +133,10 @@ func withField(err error, field string) error {
 		return &named
 	}
 	return err
+}
+
+// UnlimitedSessionsNote tells the operator how to limit sessions that have no TTL, under a policy without a timeout.
+func UnlimitedSessionsNote(policy string) string {
+	return "Sessions without a TTL stay until they are deleted. To end them after 30 days without use, in all " +
+		"applications with this policy, run `hydrastore policy set " + policy + " --idle-timeout 720h`."
 }

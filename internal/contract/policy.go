@@ -26,6 +26,16 @@ var defaultPolicy = sync.OnceValue(func() session.Policy {
 	return p
 })
 
+// NewPolicy returns the values that a policy has in the fields that its creator omits.
+func NewPolicy(name string) session.Policy {
+	if name == PresetApplication {
+		return applicationPreset()
+	}
+	p := DefaultPolicy()
+	p.Name = name
+	return p
+}
+
 // ValidateSessionIdleTimeout validates a per-session idle timeout; 0 = none.
 func ValidateSessionIdleTimeout(idle time.Duration) error {
 	if idle != 0 && (idle < MinIdleTimeout || idle > MaxTimeout) {
@@ -62,14 +72,14 @@ func ValidatePolicy(p session.Policy) error {
 		return session.Invalid("inactivity_timeout_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
 	case p.InactivityTimeout != 0 && p.InactivityTimeout < MinIdleTimeout:
 		return session.Invalid("inactivity_timeout_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
-	case p.IdleTimeout == 0 && p.AbsoluteLifetime == 0 && p.InactivityTimeout == 0:
+	case !p.HasTimeout() && p.Name != PresetApplication:
 		return session.Invalid(
 			"idle_timeout_s",
 			"a policy needs an idle timeout, an inactivity timeout or an absolute lifetime: its sessions would never end",
 		)
 	case p.TouchWindow != session.TouchWindowAuto && p.TouchWindow < 0:
 		return session.Invalid("touch_window_s", "must be 0 (every use is written) or more")
-	case p.TouchWindow > p.SlidingTimeout():
+	case p.HasTimeout() && p.TouchWindow > p.SlidingTimeout():
 		return session.Invalid("touch_window_s", "must not exceed the idle timeout, nor the inactivity timeout")
 	case p.RotateGrace < 0 || p.RotateGrace > MaxRotateGrace:
 		return session.Invalid(

@@ -60,10 +60,13 @@ func TestPolicy_DefaultTouchWindow(t *testing.T) {
 	for idle, want := range map[time.Duration]time.Duration{
 		2 * time.Second: 62 * time.Millisecond, 30 * time.Minute: 56250 * time.Millisecond, 12 * time.Hour: time.Minute, 0: 0,
 	} {
-		p := session.Policy{IdleTimeout: idle, TouchWindow: session.TouchWindowAuto}
+		p := session.Policy{IdleTimeout: idle, AbsoluteLifetime: time.Hour, TouchWindow: session.TouchWindowAuto}
 		if got := p.EffectiveTouchWindow(); got != want {
 			t.Errorf("idle %v: window %v, want %v", idle, got, want)
 		}
+	}
+	if got := contract.NewPolicy(contract.PresetApplication).EffectiveTouchWindow(); got != time.Minute {
+		t.Errorf("without a timeout: window %v, want a minute, so that renewals of a TTL stay touches", got)
 	}
 }
 

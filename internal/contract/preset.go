@@ -84,11 +84,12 @@ func compatibilityPreset(name string, p session.Policy) session.Policy {
 	return preset
 }
 
-// applicationPreset returns the preset policy for applications' sessions. At a limit it evicts instead of rejecting,
-// because session libraries silently lose a rejected write.
+// applicationPreset returns the preset policy for applications' sessions. It has no timeout, because the library
+// decides a key's lifetime. At a limit it evicts, because libraries silently lose a rejected write.
 func applicationPreset() session.Policy {
 	p := DefaultPolicy()
 	p.Name = PresetApplication
+	p.IdleTimeout = 0
 	p.AbsoluteLifetime = 0
 	p.OnLimit = session.OnLimitOldest
 	return p

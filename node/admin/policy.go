@@ -59,16 +59,12 @@ func (s *PolicyService) currentPolicy(name string) (session.PolicyResult, error)
 func (s *PolicyService) PutPolicy(
 	ctx context.Context, c contract.Call, name string, ch session.PolicyChange,
 ) (session.PolicyResult, error) {
-	policy := contract.DefaultPolicy()
-	policy.Name = name
-	return s.changePolicy(ctx, c, policy, ch, fsmpb.PutPolicy_MODE_PUT)
+	return s.changePolicy(ctx, c, contract.NewPolicy(name), ch, fsmpb.PutPolicy_MODE_PUT)
 }
 
 // CreatePolicy creates a policy with the default values. It requires role admin. Errors: CodeInvalid, CodeExists.
 func (s *PolicyService) CreatePolicy(ctx context.Context, c contract.Call, name string) (session.PolicyResult, error) {
-	policy := contract.DefaultPolicy()
-	policy.Name = name
-	return s.changePolicy(ctx, c, policy, session.PolicyChange{}, fsmpb.PutPolicy_MODE_CREATE)
+	return s.changePolicy(ctx, c, contract.NewPolicy(name), session.PolicyChange{}, fsmpb.PutPolicy_MODE_CREATE)
 }
 
 // PatchPolicy merges ch into an existing policy; nil fields are left unchanged. It requires role admin. Errors:

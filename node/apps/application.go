@@ -80,7 +80,7 @@ func (s *ApplicationService) ListApplications(
 	}
 	all := s.fsm.Applications()
 	for i := range all {
-		all[i] = s.kv.WithRevocationWarnings(all[i])
+		all[i] = s.withAdvice(all[i])
 	}
 	return all, s.core.ResponseMetaForRead(c, p.ReadPoint()), nil
 }
@@ -167,8 +167,7 @@ func (s *ApplicationService) ensurePolicy(ctx context.Context, p *access.Princip
 	if _, known := s.fsm.Policy(contract.PresetApplication); known {
 		return nil
 	}
-	policy, _ := contract.Preset(contract.PresetApplication)
-	put := fsm.ReplacePolicyCommand(policy)
+	put := fsm.ReplacePolicyCommand(contract.NewPolicy(contract.PresetApplication))
 	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.Caller(contract.ScopeAdmin)
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
@@ -182,7 +181,16 @@ func (s *ApplicationService) current(name string) (session.Application, error) {
 	if !ok {
 		return session.Application{}, contract.ErrNoSuchApplication()
 	}
-	return s.kv.WithRevocationWarnings(a), nil
+	return s.withAdvice(a), nil
+}
+
+// withAdvice returns a with its warnings and notes.
+func (s *ApplicationService) withAdvice(a session.Application) session.Application {
+	a = s.kv.WithRevocationWarnings(a)
+	if policy, _ := s.fsm.Policy(a.Policy); a.Usage.SessionsWithoutTTL > 0 && !policy.HasTimeout() {
+		a.Notes = append(a.Notes, contract.UnlimitedSessionsNote(a.Policy))
+	}
+	return a
 }
 
 // EnsureApplication creates a normalized application without a key, or replaces its settings if they differ. It acts as

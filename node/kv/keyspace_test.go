@@ -113,6 +113,8 @@ func (sc *scenario) step(line string) (result string) {
 		return sc.exec(sc.conn, arg, sc.watches)
 	case "@revoke":
 		_, err = sc.s.RevokeUserSessions(ctx, operator, "shop/"+arg, session.UserSessionFilter{})
+	case "@revokeall":
+		_, err = sc.s.RevokeSessions(ctx, operator, session.Filter{Application: "shop"})
 	case "@app":
 		sc.configure(strings.Cut(arg, " "))
 	case "@backup":
@@ -135,10 +137,14 @@ func (sc *scenario) step(line string) (result string) {
 		return fmt.Sprint(sc.s.PendingTouches())
 	case "@pipeline":
 		return sc.pipeline(strings.Split(arg, " | "))
-	case "@window":
-		d, _ := time.ParseDuration(arg)
-		_, err = sc.s.PatchPolicy(ctx, operator, sc.conn.Application().Policy, session.PolicyChange{TouchWindow: &d})
-	case "@users", "@incidents", "@messages", "@entries", "@show":
+	case "@policy":
+		field, value, _ := strings.Cut(arg, " ")
+		d, _ := time.ParseDuration(value)
+		changes := map[string]session.PolicyChange{
+			"window": {TouchWindow: &d}, "idle": {IdleTimeout: &d}, "absolute": {AbsoluteLifetime: &d},
+		}
+		_, err = sc.s.PatchPolicy(ctx, operator, sc.conn.Application().Policy, changes[field])
+	case "@users", "@incidents", "@messages", "@entries", "@show", "@notes":
 		return fmt.Sprint(sc.inspect(directive))
 	default:
 		return sc.exec(sc.conn, line, nil)
@@ -164,6 +170,10 @@ func (sc *scenario) inspect(what string) (all []string) {
 		a, _, err := sc.s.GetApplication(sc.t.Context(), operator, "shop")
 		sc.ok(err)
 		all = append([]string{"<" + a.Framework + ">"}, a.Warnings...)
+	case "@notes":
+		a, _, err := sc.s.GetApplication(sc.t.Context(), operator, "shop")
+		sc.ok(err)
+		all = append([]string{strconv.Itoa(a.Usage.SessionsWithoutTTL)}, a.Notes...)
 	case "@messages":
 		all, sc.messages = sc.messages, nil
 	case "@entries":

@@ -89,6 +89,51 @@ func TestBudget_IsDividedAmongApplications(t *testing.T) {
 	}
 }
 
+func TestTombstones_AreNotDisplacedByAnotherApplication(t *testing.T) {
+	t.Parallel()
+	const capacity = 768 // one for every KiB of the applications' memory
+	e := withBudget(t)
+	shop := e.applicationKey(session.Application{Name: "shop", Framework: "express"})
+	forum := e.applicationKey(session.Application{Name: "forum", Framework: "express"})
+	exec := func(key session.Key, command string, args ...string) {
+		t.Helper()
+		_, err := nodetest.Exec(e.s, key, command, args...)
+		e.ok(command, err)
+	}
+	const ann = `{"cookie":{},"passport":{"user":"ann"}}`
+	name := func(i int) string { return fmt.Sprintf("sess:%016d", i) }
+	exec(shop, "set", name(0), ann)
+	exec(shop, "del", name(0))
+	for first := 0; first < 2*capacity; first += 64 {
+		var names, pairs []string
+		for i := first; i < first+64; i++ {
+			names, pairs = append(names, name(i)), append(pairs, name(i), ann)
+		}
+		exec(forum, "mset", pairs...)
+		exec(forum, "del", names...)
+	}
+
+	exec(shop, "set", name(0), ann)
+	exec(forum, "set", name(0), ann)
+	if got := e.getApplication("shop").Sessions; got != 0 {
+		t.Error("a stale write has undone the logout in the quiet application")
+	}
+	if got := e.getApplication("forum").Sessions; got != 1 {
+		t.Error("the busy application has kept its oldest tombstone, so the table was not full")
+	}
+}
+
+func TestLogin_RejectsAPolicyWithoutTimeout(t *testing.T) {
+	t.Parallel()
+	e := withBudget(t)
+	e.applicationKey(session.Application{Name: "shop"})
+	login := session.Login{User: "ada", Trusted: true, Policy: contract.PresetApplication}
+	_, err := e.s.Login(t.Context(), byOperator, login)
+	if session.CodeOf(err) != session.CodeInvalid || !strings.Contains(err.Error(), "no timeout") {
+		t.Errorf("got %v, want a rejection of the policy", err)
+	}
+}
+
 func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 	t.Parallel()
 	e := withBudget(t)

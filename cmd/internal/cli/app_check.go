@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/importer"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/profile"
 )
 
@@ -60,7 +61,8 @@ func printRedisCompatibilityReport(w io.Writer, r *importer.CompatibilityReport)
 	} else {
 		row("framework", "%s (%s)", r.Profile.Name, r.Profile.Title)
 	}
-	row("sessions", "%d, %d%% with a user, %d unreadable", r.Sessions, 100*r.WithUser/max(r.Sessions, 1), r.Unreadable)
+	row("sessions", "%d, %d%% with a user, %d unreadable, %d without a TTL",
+		r.Sessions, 100*r.WithUser/max(r.Sessions, 1), r.Unreadable, r.WithoutTTL)
 	for _, k := range r.Largest {
 		class := "plain"
 		if k.IsSession {
@@ -72,6 +74,9 @@ func printRedisCompatibilityReport(w io.Writer, r *importer.CompatibilityReport)
 	row("unsupported", "%s", formatUnsupportedCommands(r.Unsupported))
 	for _, warning := range redisCompatibilityWarnings(r) {
 		row("warning", "%s", warning)
+	}
+	if r.WithoutTTL > 0 {
+		row("note", "%s", contract.UnlimitedSessionsNote(contract.PresetApplication))
 	}
 }
 

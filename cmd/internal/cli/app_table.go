@@ -42,8 +42,8 @@ func appDetailsTable(a session.Application) *table {
 	t.addRow("max memory", maxMemory)
 	t.addRow("eviction", string(a.Eviction))
 	t.addRow("memory", formatMemoryUsage(a.Usage.MemoryBytes, a.Usage.QuotaBytes))
-	t.addRow("sessions", fmt.Sprintf("%d (%d with a user, %d unreadable)",
-		a.Sessions, a.Usage.UserSessions, a.Usage.UnreadableSessions))
+	t.addRow("sessions", fmt.Sprintf("%d (%d with a user, %d unreadable, %d without a TTL)",
+		a.Sessions, a.Usage.UserSessions, a.Usage.UnreadableSessions, a.Usage.SessionsWithoutTTL))
 	t.addRow("plain keys", strconv.Itoa(a.Usage.PlainKeys))
 	if len(a.Usage.Incidents) == 0 {
 		t.addRow("incidents", "none")
@@ -54,6 +54,9 @@ func appDetailsTable(a session.Application) *table {
 	}
 	for _, warning := range a.Warnings {
 		t.addRow("warning", warning)
+	}
+	for _, note := range a.Notes {
+		t.addRow("note", note)
 	}
 	return t
 }

@@ -103,7 +103,7 @@ func (l *loader) parsePolicies(raw any) (any, error) {
 
 // parsePolicy reports problems at the line of each field. Absent fields keep the value of the preset, or the default.
 func (l *loader) parsePolicy(name string, raw any) session.Policy {
-	p := contract.DefaultPolicy()
+	p := contract.NewPolicy(name)
 	key := "policies." + name
 	before := len(l.problems)
 	values, ok := asStringMap(raw)

@@ -23,6 +23,7 @@ type CompatibilityReport struct {
 	OtherProfiles []string         // profiles that match other keys
 
 	Sessions, WithUser, Unreadable int
+	WithoutTTL                     int // sessions
 	TooLarge, OtherTypes           int // keys that an import would omit
 
 	Largest     []SampledKeySize // at most three, descending
@@ -135,6 +136,9 @@ func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *
 		return
 	}
 	r.Sessions++
+	if b.value.expiry.IsZero() {
+		r.WithoutTTL++
+	}
 	r.MemoryBytes += int64(sessionOverhead + b.value.size()*17/16) // size classes waste up to an eighth
 	switch c.ExtractOwner(profile.ContentFromValue(v)).Kind {
 	case profile.User:

@@ -42,13 +42,12 @@ func newTargetClient(o *goredis.Options) *goredis.Client {
 	return goredis.NewClient(&to)
 }
 
-// decideImportAction compares a key in Redis with its state in Hydrastore. A missing string or hash without a TTL may
-// be a session that the policy has expired; a missing list, set or sorted set is a drained queue.
+// decideImportAction compares a key in Redis with its state in Hydrastore. An imported key that is missing before its
+// expiry was deleted there, as by a logout or by a worker that drained a queue.
 func decideImportAction(key *keyToImport, target *redisValue, now time.Time) (targetKeyAction, targetKeyState) {
 	switch {
 	case target.kind == keyspace.TypeNone && key.hasPrevious && now.Before(key.previous.value.expiry),
-		target.kind == keyspace.TypeNone && key.hasPrevious && key.previous.value.expiry.IsZero() &&
-			key.value.kind > keyspace.TypeHash:
+		target.kind == keyspace.TypeNone && key.hasPrevious && key.previous.value.expiry.IsZero():
 		return actionNone, endedInTarget
 	case target.kind == keyspace.TypeNone: // a new key, or one that expired in Hydrastore while still in use in Redis
 		return actionCreate, inSync

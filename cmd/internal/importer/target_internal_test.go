@@ -29,7 +29,7 @@ func TestDecide(t *testing.T) {
 		"changed here":                      {new(one(later(5))), one(later(9)), two(later(20)), actionNone, changedInTarget},
 		"logged out here":                   {new(one(later(5))), one(later(9)), redisValue{}, actionNone, endedInTarget},
 		"timed out here, but used in Redis": {new(one(later(-5))), one(later(9)), redisValue{}, actionCreate, inSync},
-		"without an end, timed out here":    {new(one(time.Time{})), one(time.Time{}), redisValue{}, actionCreate, inSync},
+		"without a TTL, logged out here":    {new(one(time.Time{})), one(time.Time{}), redisValue{}, actionNone, endedInTarget},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

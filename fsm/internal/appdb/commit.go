@@ -51,7 +51,7 @@ func (o *overlay) removeOldContent(k *txKey) {
 		o.removeExpiredContent(k)
 	}
 	if k.readUpdatesTombstone() {
-		o.t.updateTombstone(k.hash, (*tombstone).countReadAfterLogout)
+		o.t.updateTombstone(o.app, k.hash, (*tombstone).countReadAfterLogout)
 	}
 	switch {
 	case k.session == nil || k.session.kept:
@@ -76,7 +76,7 @@ func (o *overlay) removeExpiredContent(k *txKey) {
 func (o *overlay) commitKey(k *txKey) {
 	t := o.t
 	if k.endsRequest {
-		t.updateTombstone(k.hash, (*tombstone).countAnonymousSessionSave)
+		t.updateTombstone(o.app, k.hash, (*tombstone).countAnonymousSessionSave)
 	}
 	if k.suppressed {
 		t.countIncident(o.app, session.IncidentStaleWrite, "", 1)

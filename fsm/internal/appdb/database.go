@@ -35,6 +35,10 @@ func (d database) Get(key string) keyspace.Entry {
 	revealsContent := d.command.Flags&keyspace.Write == 0 || d.command.Name == "getex"
 	if revealsContent && !k.dirty {
 		k.read = true
+		k.used = k.used || !d.reportsExpiry()
+	}
+	if k.isSession && k.Value != nil && d.reportsExpiry() {
+		return keyspace.Entry{Value: k.Value, ExpireAt: d.effectiveExpiry(k)}
 	}
 	if d.source == nil && k.Value != nil {
 		d.source = k

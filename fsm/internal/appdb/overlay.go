@@ -77,16 +77,17 @@ type txKey struct {
 	session *loadedSession
 
 	// For session keys.
-	continues    *loadedSession // the stored session that this content still belongs to; RENAME moves it to the new key
-	owner        string         // "" = anonymous
-	renewed      bool           // a command has set the TTL
-	read         bool           // a reply has revealed the key's content, or its absence, to the client
-	unreadable   bool
-	endsRequest  bool   // see tombstone.countAnonymousSessionSave
-	revokedOwner string // of a revoked session that awaits removal
-	tombstone    *tombstone
-	suppressed   bool   // the tombstone has suppressed a write
-	blob         []byte // the encoded value, during commit
+	continues     *loadedSession // the stored session that this content still belongs to; RENAME moves it to the new key
+	owner         string         // "" = anonymous
+	renewed       bool           // a command has set the TTL
+	read          bool           // a reply has revealed the key's content, or its absence, to the client
+	used          bool           // it was read by a command other than TTL and its relatives
+	unreadable    bool
+	endsRequest   bool     // see tombstone.countAnonymousSessionSave
+	revokedOwners []string // banned by a revoked session that awaits removal
+	tombstone     *tombstone
+	suppressed    bool   // the tombstone has suppressed a write
+	blob          []byte // the encoded value, during commit
 }
 
 // hasUnknownOwner reports whether the user would be unknown if this content were copied to a session key. That is so

@@ -188,6 +188,7 @@ func (t *Table) describe(use memoryUse, a *Application) session.Application {
 	out.Usage = session.ApplicationUsage{
 		MemoryBytes: a.memoryBytes(), QuotaBytes: t.quota(use, a), Incidents: t.incidents(a),
 		UserSessions: a.userSessions, UnreadableSessions: a.unreadableSessions, UsersRecognised: a.recognisesUsers(),
+		SessionsWithoutTTL: a.sessionsWithoutTTL(),
 	}
 	for db := range keyspace.Databases {
 		out.Usage.PlainKeys += a.databases[db].Len

@@ -21,6 +21,7 @@ type loadedSession struct {
 	size   int64
 	timer  Timer
 	timers Timers
+	policy PolicyTimeouts
 	kept   bool // set by commit
 }
 
@@ -29,7 +30,7 @@ const errForeignKey = errMalformedOperation + ": the key's hash belongs to a ses
 // loadSession fills a transaction's key from the session and the tombstone that are stored under the key's hash.
 func (o *overlay) loadSession(k *txKey) {
 	t := o.t
-	k.tombstone = t.findTombstone(k.hash)
+	k.tombstone = t.findTombstone(o.app, k.hash)
 	s, taken := t.sessions.ByKey(k.hash)
 	if taken {
 		o.fail(errForeignKey)
@@ -60,7 +61,7 @@ func (o *overlay) loadSession(k *txKey) {
 	k.unreadable = s.isUnreadable()
 	k.session = &loadedSession{
 		ref: s.Ref, seq: s.Seq, owner: k.owner, value: k.Value, size: s.size(), timer: s.Timer,
-		timers: t.sessions.Timers(s.Ref),
+		timers: t.sessions.Timers(s.Ref), policy: t.sessions.PolicyTimeouts(s.Ref),
 	}
 	k.continues = k.session
 }
@@ -87,9 +88,7 @@ func (o *overlay) loadEndedSession(k *txKey, s Session) {
 	if o.t.needsTombstone(s, end) {
 		k.tombstone = new(o.t.newTombstone(s).Value)
 	}
-	if o.t.needsBan(s, end) {
-		k.revokedOwner = string(s.User)
-	}
+	k.revokedOwners = o.t.bannedOwners(s, end)
 }
 
 // onlyDeletes reports whether the transaction is a single DEL or UNLINK, so that no values need to be loaded. Session
@@ -105,10 +104,10 @@ func (k *txKey) keepsSession() bool {
 	return k.Value != nil && k.isSession && k.continues != nil && k.continues.owner == k.owner
 }
 
-// readRenewsSession reports whether the transaction read a session that has no TTL. Such a read renews the session,
-// because the client library may never write it again.
+// readRenewsSession reports whether the transaction read a session that has no TTL. Such a read is recorded as a use,
+// because the library may never write the session again, and the policy may have or get an idle timeout.
 func (k *txKey) readRenewsSession() bool {
-	return k.read && k.session != nil && k.session.timer.TTLMS == 0
+	return k.used && k.session != nil && k.session.timer.TTLMS == 0
 }
 
 // setOwner turns k into a session key owned by the user that the node parsed from its value. If the value could not be
@@ -194,7 +193,7 @@ func (o *overlay) checkOwner(k *txKey, user string) error {
 	if o.t.sessions.IsUserDisabled(cmp.Or(user, o.app.anonymousOwner)) {
 		return keyspace.Error("NOPERM the user of this session is disabled")
 	}
-	if o.isBanned(k, user) {
+	if o.isBanned(k, user, k.unreadable) {
 		return keyspace.Error("NOPERM this session was revoked")
 	}
 	return nil
@@ -230,8 +229,8 @@ func (o *overlay) createSession(k *txKey) {
 		return
 	}
 	t.recordUsersRecognised(o.app)
-	t.updateTombstone(k.hash, func(tomb *tombstone) { tomb.recordLogin(k.owner) })
-	if t.takeRecentRevocation(k.owner) {
+	t.updateTombstone(o.app, k.hash, func(tomb *tombstone) { tomb.recordLogin(k.owner) })
+	if t.takeRecentRevocation(o.app, k.owner) {
 		t.countIncident(o.app, session.IncidentLoginAfterRevoke, "", 1)
 		t.sessions.ReportLoginAfterRevoke(ref)
 	}

@@ -24,6 +24,10 @@ type Sessions interface {
 	Revoked() iter.Seq[Session]
 	// Timers returns the effective timeouts of a session.
 	Timers(SessionRef) Timers
+	// PolicyTimeouts returns the limits that its policy puts on a session.
+	PolicyTimeouts(SessionRef) PolicyTimeouts
+	// NewSessionTimeouts is PolicyTimeouts for a session that an application creates at nowMS.
+	NewSessionTimeouts(app *Application, nowMS int64) PolicyTimeouts
 	// HasRoomFor reports whether n more sessions can be stored.
 	HasRoomFor(n int) bool
 	// IsUserDisabled reports whether a user exists and is disabled.
@@ -69,7 +73,7 @@ type Session struct {
 // Timer is the TTL of a session key, in milliseconds. The key expires at UsedMS + TTLMS + WindowMS.
 type Timer struct {
 	UsedMS   int64 // the last recorded use
-	TTLMS    int64 // 0 = the policy's idle timeout applies
+	TTLMS    int64 // 0 = none; the policy's idle timeout applies if it has one
 	WindowMS int64 // the touch window
 }
 
@@ -94,7 +98,7 @@ type Content struct {
 type End struct {
 	Reason  EndReason
 	Revoked bool // even if the session has since expired
-	// TimeoutMS is the time from the session's last use to its deadline. It is set only if Revoked is.
+	// TimeoutMS is the time from the session's last use to its deadline; 0 = none. It is set only if Revoked is.
 	TimeoutMS int64
 }
 
@@ -171,6 +175,8 @@ func (t *Table) SessionEnded(s Session, end End) {
 		t.notifyRemoval(app, key, keyspace.ClassGeneric)
 	}
 }
+
+func (t *Table) applicationOf(s Session) *Application { return t.groups[s.Group].app }
 
 func (t *Table) isAnonymous(s Session) bool {
 	return string(s.User) == t.groups[s.Group].app.anonymousOwner

@@ -30,8 +30,9 @@ type Table struct {
 	applications map[string]*Application // by name
 	groups       Groups
 	expiries     *btree.BTreeG[databaseExpiry]
-	// Bans have their own map, so that long-lived bans and short-lived tombstones do not evict each other.
-	tombstones, bans *ttlmap.Map[tombstone]
+	// Bans have their own map, so that long-lived bans and short-lived tombstones do not evict each other. Each
+	// application has its share of both.
+	tombstones, bans *ttlmap.Shared[tombstone]
 }
 
 const treeDegree = 32
@@ -39,7 +40,7 @@ const treeDegree = 32
 // New returns a table without applications.
 func New(env *table.Env, sessions Sessions, budget Budget, listeners Listeners) *Table {
 	t := &Table{env: env, sessions: sessions, budget: budget, listeners: listeners}
-	t.bans = table.NewMap[tombstone](env, ttlmap.ByExpiry)
+	t.bans = t.newTombstoneMap()
 	t.reset()
 	return t
 }
@@ -49,7 +50,11 @@ func (t *Table) reset() {
 	t.applications = map[string]*Application{}
 	t.groups = nil
 	t.expiries = btree.NewG(treeDegree, databaseExpiry.less)
-	t.tombstones = table.NewMap[tombstone](t.env, ttlmap.ByExpiry)
+	t.tombstones = t.newTombstoneMap()
+}
+
+func (t *Table) newTombstoneMap() *ttlmap.Shared[tombstone] {
+	return ttlmap.NewShared(func() *ttlmap.Map[tombstone] { return table.NewMap[tombstone](t.env, ttlmap.ByExpiry) })
 }
 
 // Clear implements table.Clearer. The bans stay, so that a restore does not undo a revocation.
@@ -83,7 +88,15 @@ func (t *Table) Restore(h *fsmpb.SnapshotHeader) (table.Decoders, *session.Error
 			return err
 		}
 		e := decodeTombstone(m)
-		return table.RestoreEntry(t.mapFor(e), e, contract.MaxTombstones)
+		switch to := t.mapFor(e); {
+		case to.Has(e.Owner, e.Key):
+			return session.Invalid("name", "occurs twice")
+		case to.Len() >= contract.MaxTombstones:
+			return session.Invalid("name", "exceeds the table's limit of %d records", contract.MaxTombstones)
+		default:
+			to.Put(e.Owner, *e.Entry, contract.MaxTombstones)
+			return nil
+		}
 	}
 	return table.Decoders{
 		block.Keys:       table.NewDecoder(t.restoreKey),
@@ -109,7 +122,7 @@ func (t *Table) ImportKeys(c *fsmpb.ImportKeys) *session.Error {
 		}
 	}
 	for _, m := range c.Tombstones {
-		if e := decodeTombstone(m); t.mapFor(e).Get(e.Key, t.env.ClockMS) == nil {
+		if e := decodeTombstone(m); t.mapFor(e).Get(e.Owner, e.Key, t.env.ClockMS) == nil {
 			e.Value.seq = 0 // sessions get new sequence numbers
 			t.putTombstone(e)
 		}

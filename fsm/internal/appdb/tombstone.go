@@ -27,7 +27,10 @@ type tombstone struct {
 	superseded bool // another user has logged in under the key
 }
 
-type tombstoneEntry = ttlmap.Entry[tombstone]
+type (
+	tombstoneEntry = ttlmap.Entry[tombstone]
+	ownedTombstone = ttlmap.OwnedEntry[tombstone] // the owner is the name of an application
+)
 
 // userDigest identifies a user, who may no longer have a record.
 type userDigest [16]byte
@@ -39,12 +42,15 @@ func digestUser(user []byte) userDigest {
 
 // recordEnd keeps stale writes from restoring a session that has ended.
 func (t *Table) recordEnd(s Session, end End) {
+	app := t.applicationOf(s)
 	if t.needsTombstone(s, end) {
-		t.putTombstone(t.newTombstone(s))
+		t.putTombstone(ownedTombstone{Owner: app.settings.Name, Entry: new(t.newTombstone(s))})
 	}
-	if t.needsBan(s, end) {
-		t.putTombstone(t.newSessionBan(s, end))
-		t.putTombstone(t.newBan(session.KeyHash{}, s.User, recentRevocation.Milliseconds()))
+	for _, ban := range t.newSessionBans(s, end) {
+		t.putTombstone(ban)
+	}
+	if end.Revoked && !t.isAnonymous(s) {
+		t.putTombstone(t.newBan(app, recentRevocationKey(s.User), recentRevocation.Milliseconds()))
 	}
 }
 
@@ -61,7 +67,7 @@ func (t *Table) newTombstone(s Session) tombstoneEntry {
 	}
 }
 
-func (t *Table) mapFor(e tombstoneEntry) *ttlmap.Map[tombstone] {
+func (t *Table) mapFor(e ownedTombstone) *ttlmap.Shared[tombstone] {
 	if e.Value.isBan {
 		return t.bans
 	}
@@ -77,19 +83,19 @@ func (t *Table) maxTombstones() int {
 	return contract.MaxTombstones
 }
 
-func (t *Table) putTombstone(e tombstoneEntry) { t.mapFor(e).Put(e, t.maxTombstones()) }
+func (t *Table) putTombstone(e ownedTombstone) { t.mapFor(e).Put(e.Owner, *e.Entry, t.maxTombstones()) }
 
 // findTombstone returns a copy of a key's tombstone, or nil.
-func (t *Table) findTombstone(key session.KeyHash) *tombstone {
-	if e := t.tombstones.Get(key, t.env.ClockMS); e != nil {
+func (t *Table) findTombstone(a *Application, key session.KeyHash) *tombstone {
+	if e := t.tombstones.Get(a.settings.Name, key, t.env.ClockMS); e != nil {
 		return new(e.Value)
 	}
 	return nil
 }
 
-func (t *Table) updateTombstone(key session.KeyHash, update func(*tombstone)) {
-	if t.tombstones.Get(key, t.env.ClockMS) != nil {
-		update(&t.tombstones.GetForUpdate(key).Value)
+func (t *Table) updateTombstone(a *Application, key session.KeyHash, update func(*tombstone)) {
+	if t.tombstones.Get(a.settings.Name, key, t.env.ClockMS) != nil {
+		update(&t.tombstones.GetForUpdate(a.settings.Name, key).Value)
 	}
 }
 
@@ -100,11 +106,11 @@ func (o *overlay) isStaleWrite(k *txKey, hint *fsmpb.OwnerHint) bool {
 	switch {
 	case !imported && !o.isUnconditional():
 		return false
-	case o.isBanned(k, hint.Owner):
+	case o.isBanned(k, hint.Owner, hint.Unreadable && k.owner == ""):
 		return true
 	case t == nil:
 		return false
-	case hint.Unreadable && k.owner == "" && o.t.hasBan(k.hash, t.user):
+	case hint.Unreadable && k.owner == "" && o.t.hasBan(o.app, k.hash, t.user):
 		return true
 	case hint.Unreadable || hint.Partial:
 		// user unknown: this may be a new anonymous session, unless the library always gives those a new ID
@@ -153,27 +159,28 @@ func (t *tombstone) recordLogin(user string) {
 // ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal. No entry
 // may be applied meanwhile.
 func (t *Table) ExportTombstones() (all []*fsmpb.Tombstone) {
-	for _, m := range []*ttlmap.Map[tombstone]{t.tombstones, t.bans} {
+	for _, m := range []*ttlmap.Shared[tombstone]{t.tombstones, t.bans} {
 		for e := range m.Freeze() {
 			all = append(all, encodeTombstone(e))
 		}
 	}
 	for _, ban := range t.pendingBans() {
-		all = append(all, encodeTombstone(&ban))
+		all = append(all, encodeTombstone(ban))
 	}
 	return all
 }
 
-func encodeTombstone(e *tombstoneEntry) *fsmpb.Tombstone {
+func encodeTombstone(e ownedTombstone) *fsmpb.Tombstone {
 	t := e.Value
 	return &fsmpb.Tombstone{
 		Name: slices.Clone(e.Key[:]), User: t.user[:], Seq: t.seq, ExpireAt: e.ExpiryMS, Ban: t.isBan,
-		Reads: uint32(t.reads), PairsReads: t.pairsReads, Superseded: t.superseded,
+		Reads: uint32(t.reads), PairsReads: t.pairsReads, Superseded: t.superseded, Application: e.Owner,
 	}
 }
 
 func checkTombstone(m *fsmpb.Tombstone) *session.Error {
 	return cmp.Or(
+		check.UserName("application", m.Application),
 		check.KeyHash("name", m.Name),
 		check.Len("user", m.User, len(userDigest{})),
 		check.Range("reads", m.Reads, 0, math.MaxUint8),
@@ -182,9 +189,10 @@ func checkTombstone(m *fsmpb.Tombstone) *session.Error {
 }
 
 // decodeTombstone converts a record that checkTombstone accepts.
-func decodeTombstone(m *fsmpb.Tombstone) tombstoneEntry {
-	return tombstoneEntry{Key: ttlmap.Key(m.Name), ExpiryMS: m.ExpireAt, Value: tombstone{
+func decodeTombstone(m *fsmpb.Tombstone) ownedTombstone {
+	e := tombstoneEntry{Key: ttlmap.Key(m.Name), ExpiryMS: m.ExpireAt, Value: tombstone{
 		user: userDigest(m.User), seq: m.Seq, isBan: m.Ban, reads: uint8(m.Reads), pairsReads: m.PairsReads,
 		superseded: m.Superseded,
 	}}
+	return ownedTombstone{Owner: m.Application, Entry: &e}
 }

@@ -42,17 +42,13 @@ func RestoreRecord[V any](env *Env, to *ttlmap.Map[V], b Bounds, m *fsmpb.Expiri
 	if err := check.Range("expiry_ms", m.ExpiryMs, 0, env.ClockMS+b.MaxTTL.Milliseconds()); err != nil {
 		return err
 	}
-	return RestoreEntry(to, ttlmap.Entry[V]{Key: ttlmap.Key(m.Key), ExpiryMS: m.ExpiryMs, Value: value}, b.MaxLen)
-}
-
-// RestoreEntry inserts an entry that must neither replace nor evict another one.
-func RestoreEntry[V any](to *ttlmap.Map[V], e ttlmap.Entry[V], maxLen int) *session.Error {
+	e := ttlmap.Entry[V]{Key: ttlmap.Key(m.Key), ExpiryMS: m.ExpiryMs, Value: value}
 	if to.Has(e.Key) {
 		return session.Invalid("key", "occurs twice")
 	}
-	if to.Len() >= maxLen {
-		return session.Invalid("key", "exceeds the table's limit of %d records", maxLen)
+	if to.Len() >= b.MaxLen {
+		return session.Invalid("key", "exceeds the table's limit of %d records", b.MaxLen)
 	}
-	to.Put(e, maxLen)
+	to.Put(e, b.MaxLen)
 	return nil
 }

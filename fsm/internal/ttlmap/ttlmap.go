@@ -125,6 +125,9 @@ func (m *Map[V]) Freeze() iter.Seq[*Entry[V]] {
 	return m.entries.Freeze().Sorted(func(e *Entry[V]) uint64 { return e.serial })
 }
 
+// first returns the entry that is removed next. The map must not be empty.
+func (m *Map[V]) first() *Entry[V] { return m.entries.At(m.heap[0]) }
+
 func (m *Map[V]) remove(slot uint32) {
 	position, last := int(*m.positions.At(slot)), m.heap[len(m.heap)-1]
 	m.heap = m.heap[:len(m.heap)-1]

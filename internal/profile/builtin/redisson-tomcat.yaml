@@ -5,4 +5,6 @@ type: hash
 opaque: true
 detect: markers
 caveats:
+  - Tomcat serves a revoked session from its memory, because it only writes to the store; invalidate the session in
+    the application.
   - Redisson's Kryo format is not supported, so users are not recognised; disable the user in the application.
