@@ -22,6 +22,10 @@ type sharedApplicationState struct {
 	logins, commands, blocked atomic.Int64
 	logged                    sync.Map // of unsupportedError, a fixed set
 
+	stats    commandStats
+	slowLog  slowLog
+	monitors atomic.Pointer[[]*monitor] // replaced under mu
+
 	mu    sync.Mutex
 	conns map[*conn]struct{}
 	// created by the first subscription or blocking command; kept until the application's last connection closes

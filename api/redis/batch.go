@@ -95,13 +95,15 @@ func (c *conn) executeBatch() {
 	}
 	start, b := time.Now(), c.batch
 	for pending, transactions := b.pending, b.transactions; len(pending) > 0 && c.canSendReplies(); {
+		began := time.Now()
 		results := c.execFirstTransactions(transactions)
+		took := time.Since(began)
 		transactions = transactions[len(results):]
 		size := 0
 		for _, result := range results {
 			size += keyspace.Array(result.Replies...).Size()
 		}
-		c.withReplyMemoryReserved(size, func() { pending = c.sendPendingReplies(pending, results) })
+		c.withReplyMemoryReserved(size, func() { pending = c.sendPendingReplies(pending, results, took) })
 		if len(pending) > 0 && time.Since(start) > maxReplyDelay {
 			c.out.Flush()
 		}
@@ -164,8 +166,10 @@ func (c *conn) withReplyMemoryReserved(size int, send func()) {
 }
 
 // sendPendingReplies sends the replies of the batched commands for which there are results, and returns the
-// remaining ones.
-func (c *conn) sendPendingReplies(pending []pendingReply, results []contract.TransactionResult) []pendingReply {
+// remaining ones. took is the time in which all results were produced.
+func (c *conn) sendPendingReplies(
+	pending []pendingReply, results []contract.TransactionResult, took time.Duration,
+) []pendingReply {
 	for ; len(pending) > 0 && c.canSendReplies(); pending = pending[1:] {
 		p := &pending[0]
 		result := contract.TransactionResult{Err: p.err}
@@ -174,18 +178,20 @@ func (c *conn) sendPendingReplies(pending []pendingReply, results []contract.Tra
 				break
 			}
 			result, results = results[0], results[1:]
+			p.took = took
 		}
 		switch {
 		case result.Err != nil || p.kind == replyKnown:
-			c.sendReply(p.command, p.reply, result.Err)
+			c.sendReply(p.request, p.reply, result.Err)
 		case result.Aborted:
-			c.sendReply(p.command, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
+			c.sendReply(p.request, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
 		case p.kind == replyOfCommand:
 			c.sendReplyFromResults(p.request, result.Replies)
 		default:
-			c.countCommand(p.command, "ok")
+			c.countCommand(p.request, false)
 			c.out.WriteArrayHeader(len(p.queued))
 			for _, r := range p.queued {
+				r.took = p.took
 				c.sendReplyFromResults(r, result.Replies[:r.count])
 				result.Replies = result.Replies[r.count:]
 			}
@@ -197,15 +203,17 @@ func (c *conn) sendPendingReplies(pending []pendingReply, results []contract.Tra
 func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 	switch err := firstError(replies); {
 	case r.command.run == nil:
-		c.sendReply(r.command, replies[0], nil)
+		c.sendReply(r, replies[0], nil)
 	case err != nil:
-		c.sendReply(r.command, keyspace.Reply{}, err)
+		c.sendReply(r, keyspace.Reply{}, err)
 	case c.keyspace == nil && r.command.flags&beforeAuth == 0: // revoked earlier in the batch
-		c.sendReply(r.command, keyspace.Reply{}, errNoAuth)
+		c.sendReply(r, keyspace.Reply{}, errNoAuth)
 	default:
 		r.prepared = replies
+		began := time.Now()
 		reply, err := c.runConnectionCommand(r)
-		c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
+		r.took += time.Since(began)
+		c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
 	}
 }
 
@@ -221,24 +229,28 @@ func (c *conn) runConnectionCommand(r request) (keyspace.Reply, error) {
 }
 
 // sendReply writes the reply, or the error if there is one.
-func (c *conn) sendReply(cmd *commandSpec, reply keyspace.Reply, err error) {
+func (c *conn) sendReply(r request, reply keyspace.Reply, err error) {
 	if err != nil {
 		c.sendError(err)
 	} else {
 		c.out.WriteReply(reply)
 	}
-	if err != nil || reply.Kind == keyspace.KindError {
-		c.countCommand(cmd, "error")
-	} else {
-		c.countCommand(cmd, "ok")
-	}
+	c.countCommand(r, err != nil || reply.Kind == keyspace.KindError)
 }
 
-func (c *conn) countCommand(cmd *commandSpec, result string) {
-	if cmd != nil && c.app != nil {
-		c.server.metrics.commands.WithLabelValues(cmd.name, result).Inc()
-		c.app.commands.Add(1)
+// countCommand adds a request that has got its reply to the metrics, the statistics and the slow log.
+func (c *conn) countCommand(r request, failed bool) {
+	if r.command == nil || c.app == nil {
+		return
 	}
+	result := "ok"
+	if failed {
+		result = "error"
+	}
+	c.server.metrics.commands.WithLabelValues(r.command.name, result).Inc()
+	c.app.commands.Add(1)
+	c.app.stats.count(r, failed)
+	c.logIfSlow(r)
 }
 
 // runTransaction executes one transaction, and turns an error reply into an error.

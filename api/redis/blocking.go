@@ -46,7 +46,7 @@ func (c *conn) blockingPop(r request) {
 		}
 		reply, err = c.awaitPop(contract.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)
 	}
-	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
+	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
 }
 
 func (c *conn) newPopWaiter(valueType keyspace.Type, keys []string, timeout time.Duration) *popWaiter {

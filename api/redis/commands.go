@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -38,17 +39,22 @@ const (
 	whileSubscribed              // allowed for a RESP2 subscriber
 	notQueued                    // runs at once inside MULTI
 	notInMulti
-	batched      // can join a pipeline batch, because it does not depend on the outcome of earlier commands
-	buildsReport // a few bytes make it build a large reply, so it waits for a slot of its application
+	batched        // can join a pipeline batch, because it does not depend on the outcome of earlier commands
+	buildsReport   // a few bytes make it build a large reply, so it waits for a slot of its application
+	hasCredentials // MONITOR and SLOWLOG hide its arguments
 )
 
 // request is a call of a command.
 type request struct {
 	command  *commandSpec // nil if unknown
+	words    []string     // as the client sent them
 	args     []string     // without the names of command and subcommand
 	held     int          // bytes reserved in the connection's account
 	prepared []keyspace.Reply
 	count    int // of its commands in the transaction
+
+	rejected bool          // it was neither run nor queued
+	took     time.Duration // to produce its reply, together with the commands that ran in the same step
 }
 
 // commandTable has the commands by name.
@@ -65,7 +71,7 @@ func newCommandTable() commandTable {
 	}
 	for _, c := range slices.Concat(
 		[]commandSpec{{name: "script", arity: -2}}, handshakeCommands(), clientCommands(), transactionCommands(),
-		subscriptionCommands(), configCommands(), infoCommands(), introspectionCommands(),
+		subscriptionCommands(), configCommands(), infoCommands(), introspectionCommands(), slowLogCommands(),
 	) {
 		c.data = &keyspace.Command{Name: c.name, Arity: c.arity}
 		if parent, name, ok := strings.Cut(c.name, "|"); ok {
@@ -82,7 +88,7 @@ func truncate(s string, n int) string { return s[:min(len(s), n)] }
 
 // resolve finds the command and validates the number of arguments.
 func (t commandTable) resolve(words []string) (request, error) {
-	r := request{command: t[resp.LowerName(words[0])], args: words[1:]}
+	r := request{command: t[resp.LowerName(words[0])], words: words, args: words[1:]}
 	if r.command == nil {
 		return r, errUnknownCommand(words)
 	}
@@ -126,6 +132,17 @@ func (c *conn) dispatch(f resp.Frame) {
 		c.rejectCommand(r, err)
 	case queued:
 		c.queueInMulti(r)
+	default:
+		c.start(r)
+	}
+}
+
+// start runs a valid request, or adds it to the batch.
+func (c *conn) start(r request) {
+	if r.command.name != "exec" { // it follows the commands of its transaction
+		c.feedMonitors(r, c.client.db)
+	}
+	switch {
 	case r.command.handle != nil:
 		r.command.handle(c, r)
 	case r.command.data.Timeout != nil:
@@ -152,6 +169,8 @@ func (c *conn) validateRequest(r request, sizeErr, syntaxErr error) error {
 		return syntaxErr
 	case c.multi != nil && r.command.flags&notInMulti != 0:
 		return unsupportedError(commandDisplayName(r.command.name) + " inside MULTI")
+	case c.monitor != nil && r.command.run == nil && r.command.handle == nil:
+		return errMonitorUsesKeys
 	case c.subscriber != nil && !c.out.RESP3 && r.command.flags&whileSubscribed == 0:
 		return keyspace.Error("ERR Can't execute '" + r.command.name +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")

@@ -51,6 +51,8 @@ type Config struct {
 	// SubscriptionLease is how long the cluster still counts the subscribers of a failed node, and how long a node
 	// without a quorum keeps them. It must be equal on all nodes. At least 3 s; default 15 s.
 	SubscriptionLease time.Duration
+	// SlowCommand is the duration from which a command enters its application's SLOWLOG. Default 10 ms, as in Redis.
+	SlowCommand time.Duration
 
 	// Logger receives warnings and errors. Default slog.Default().
 	Logger *slog.Logger
@@ -65,6 +67,7 @@ func DefaultConfig() Config {
 		MaxCommandBytes: 8 << 20, MaxHeldBytes: 64 << 20,
 		LoginTimeout: 10 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
 		RequestTimeout: 4 * time.Second, DrainDelay: 2 * time.Second, SubscriptionLease: 15 * time.Second,
+		SlowCommand: 10 * time.Millisecond,
 	}
 }
 
@@ -80,6 +83,7 @@ func (c Config) Validate() error {
 		validateSettingAtLeast("write timeout", int64(c.WriteTimeout), 1),
 		validateSettingAtLeast("request timeout", int64(c.RequestTimeout), 1),
 		validateSettingAtLeast("idle timeout", int64(c.IdleTimeout), 0),
+		validateSettingAtLeast("slow command", int64(c.SlowCommand), 1),
 		validateSettingAtLeast("drain delay", int64(c.DrainDelay), 0),
 		validateSettingAtLeast("subscription lease", int64(c.SubscriptionLease), int64(renewalsPerLease*checkInterval)),
 	)

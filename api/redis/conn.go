@@ -51,6 +51,7 @@ type conn struct {
 	watches     watchedKeys
 	subscribing subscriptionBatch
 	subscriber  *subscriber // nil without subscriptions
+	monitor     *monitor    // nil before MONITOR
 
 	mu     sync.Mutex // guards client; the connection's own goroutine may read it without the lock
 	client clientInfo
@@ -154,6 +155,7 @@ func (c *conn) flush() {
 	c.flushSubscriptionBatch()
 	c.executeBatch()
 	c.deliverMessages()
+	c.deliverMonitorLines()
 	c.out.Flush()
 }
 
@@ -199,7 +201,7 @@ func (c *conn) readDeadline() time.Time {
 			c.commandBy = time.Now().Add(config.ReadTimeout)
 		}
 		return c.commandBy
-	case config.IdleTimeout > 0 && c.subscriber == nil:
+	case config.IdleTimeout > 0 && c.subscriber == nil && c.monitor == nil:
 		return time.Now().Add(config.IdleTimeout)
 	}
 	return time.Time{}

@@ -14,8 +14,8 @@ import (
 func handshakeCommands() []commandSpec {
 	const always = beforeAuth | whileSubscribed | notQueued
 	return []commandSpec{
-		{name: "auth", arity: -2, flags: beforeAuth | notInMulti, run: (*conn).handleAuth},
-		{name: "hello", arity: -1, flags: beforeAuth | notInMulti, run: (*conn).handleHello},
+		{name: "auth", arity: -2, flags: beforeAuth | notInMulti | hasCredentials, run: (*conn).handleAuth},
+		{name: "hello", arity: -1, flags: beforeAuth | notInMulti | hasCredentials, run: (*conn).handleHello},
 		{name: "quit", arity: -1, flags: always, run: (*conn).handleQuit},
 		{name: "reset", arity: 1, flags: always, run: (*conn).handleReset},
 		{name: "select", arity: 2, run: (*conn).selectDatabase},
@@ -94,10 +94,10 @@ func (c *conn) login(l resp.Login) error {
 	return err
 }
 
-// forceLogout deauthenticates the connection without a request from the client. A subscriber would not notice that, so
-// its connection is closed.
+// forceLogout deauthenticates the connection without a request from the client. A subscriber or monitor would not
+// notice that, so its connection is closed.
 func (c *conn) forceLogout() {
-	c.closing = c.closing || c.subscriber != nil
+	c.closing = c.closing || c.subscriber != nil || c.monitor != nil
 	c.logout()
 }
 
@@ -108,6 +108,7 @@ func (c *conn) logout() {
 	}
 	c.endTransaction()
 	c.dropSubscriptions()
+	c.stopMonitoring()
 	c.app.removeConn(c)
 	c.server.shares.remove(c.app.name, c)
 	c.keyspace = nil

@@ -15,8 +15,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// infoCommands describe the server. To a client every node is a standalone primary without Redis replicas, whose slow
-// log and latency monitor are disabled.
+// infoCommands describe the server. To a client every node is a standalone primary without Redis replicas, whose
+// latency monitor is disabled.
 func infoCommands() []commandSpec {
 	none := constantReply(keyspace.Array())
 	noCluster := constantReply(keyspace.ErrorReply(keyspace.Error("ERR This instance has cluster support disabled")))
@@ -35,9 +35,7 @@ func infoCommands() []commandSpec {
 		{name: "latency|latest", arity: 2, run: none},
 		{name: "module", arity: -2},
 		{name: "module|list", arity: 2, run: none},
-		{name: "slowlog", arity: -2},
-		{name: "slowlog|get", arity: -2, run: none},
-		{name: "slowlog|len", arity: 2, run: constantReply(keyspace.Int(0))},
+		{name: "monitor", arity: 1, flags: notInMulti, run: (*conn).handleMonitor},
 	}
 }
 
@@ -58,13 +56,23 @@ type infoSection struct {
 	fields []any // alternating names and values
 }
 
+// commandStatsTitle is the title of the only section that INFO omits by default.
+const commandStatsTitle = "Commandstats"
+
 // handleInfo needs no quorum, because libraries send it when they connect.
 func (c *conn) handleInfo(r request) (keyspace.Reply, error) {
+	wanted := r.args
+	if len(wanted) == 0 {
+		wanted = []string{"default"}
+	}
 	var sections []string
 	for _, section := range c.infoSections() {
-		selectors := []string{resp.LowerName(section.title), "default", "all", "everything"}
+		selectors := []string{resp.LowerName(section.title), "all", "everything"}
+		if section.title != commandStatsTitle {
+			selectors = append(selectors, "default")
+		}
 		selects := func(arg string) bool { return slices.Contains(selectors, resp.LowerName(arg)) }
-		if len(r.args) > 0 && !slices.ContainsFunc(r.args, selects) {
+		if !slices.ContainsFunc(wanted, selects) {
 			continue
 		}
 		text := []byte("# " + section.title + "\r\n")
@@ -116,6 +124,7 @@ func (c *conn) infoSections() []infoSection {
 			"evicted_keys", evicted,
 		}},
 		{"Replication", []any{"role", "master", "connected_slaves", 0}},
+		{commandStatsTitle, c.app.stats.infoFields()},
 		{"Cluster", []any{"cluster_enabled", 0}},
 		{"Keyspace", databases},
 	}

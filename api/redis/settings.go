@@ -54,7 +54,8 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 	}{
 		{"cluster-enabled", "no"}, {"databases", keyspace.Databases}, {"latency-monitor-threshold", 0},
 		{"latency-tracking", "no"}, {"maxclients", config.MaxConnections}, {"maxmemory", app.Usage.QuotaBytes},
-		{"maxmemory-policy", maxmemoryPolicy(app)}, {"slowlog-log-slower-than", -1},
+		{"maxmemory-policy", maxmemoryPolicy(app)},
+		{"slowlog-log-slower-than", config.SlowCommand.Microseconds()}, {"slowlog-max-len", maxSlowLogEntries},
 		{"timeout", int64(config.IdleTimeout.Seconds())},
 	} {
 		if anyPatternMatchesSetting(r.args, setting.name) {

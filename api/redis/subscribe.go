@@ -204,7 +204,7 @@ func (c *conn) confirmSubscriptions(r subscriptionBatch, names []keyspace.Reply,
 		c.sendPush(keyspace.Bulk(r.command.name), name, keyspace.Int(counts[i]))
 	}
 	for range r.requests {
-		c.countCommand(r.command, "ok")
+		c.countCommand(r.request, false)
 	}
 	c.account.release(r.held)
 }

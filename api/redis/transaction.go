@@ -72,6 +72,7 @@ func (c *conn) rejectCommand(r request, err error) {
 	case r.command != nil && r.command.name == "watch" && !strings.HasPrefix(err.Error(), "ERR "):
 		c.watches.failed = true
 	}
+	r.rejected = true
 	c.enqueueReadyReply(r, keyspace.Reply{}, err)
 }
 
@@ -92,6 +93,7 @@ func (c *conn) handleExec(r request) {
 	db, local := c.client.db, false
 	for i := range queued {
 		q := &queued[i]
+		c.feedMonitors(*q, db)
 		t.Commands = q.appendKeyspaceCommands(t.Commands, db)
 		local = local || q.command.run != nil
 		if q.command.name == "select" {
@@ -100,6 +102,7 @@ func (c *conn) handleExec(r request) {
 			}
 		}
 	}
+	c.feedMonitors(r, db)
 	c.addPendingReply(pendingReply{request: r, kind: replyOfExec, queued: queued}, t)
 	if local {
 		c.executeBatch()

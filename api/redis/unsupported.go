@@ -27,8 +27,8 @@ var unsupportedCommands = strings.Fields(`
 	georadiusbymember georadiusbymember_ro geosearch geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex
 	hotkeys hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl increx lastsave latency|doctor latency|graph
 	latency|help latency|history latency|reset lcs lolwut memory migrate module|help module|load module|loadex
-	module|unload monitor msetex object pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
-	restore-asking save shutdown slaveof slowlog|help slowlog|reset sort sort_ro spublish ssubscribe sunsubscribe
+	module|unload msetex object pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
+	restore-asking save shutdown slaveof slowlog|help sort sort_ro spublish ssubscribe sunsubscribe
 	swapdb sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 	waitaof xack xackdel xadd xautoclaim xcfgset xclaim xdel xdelex xgroup xidmprecord xinfo xlen xnack xpending xrange
 	xread xreadgroup xrevrange xsetid xtrim
