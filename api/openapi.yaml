@@ -2563,7 +2563,7 @@ components:
       enum: [anonymous, volatile-ttl, noeviction]
       description: |
         The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
-        first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+        first. `volatile-ttl`: those, and plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
         fail with `OOM`.
     ApplicationUsage:
       type: object

@@ -109,7 +109,7 @@ func (s *modelSession) asMoved(retired []*fsmpb.RetiredKey) *fsmpb.StoredSession
 	if v := s.value; v != nil {
 		out.KeyHash = nil
 		out.Value = &fsmpb.StoredValue{
-			Application: v.of.name, Database: v.database, Name: []byte(v.name),
+			Application: v.of.name, Database: v.database, Name: []byte(v.name), AccessMs: s.accessed,
 			Value: append([]byte{byte(keyspace.TypeString)}, v.text...),
 		}
 	}

@@ -17,10 +17,11 @@ const (
 	MaxPipelineWork    = appdb.MaxPipelineWork
 	MaxBatchTouches    = appdb.MaxBatchTouches
 
-	ErrFlushTooLarge = appdb.ErrFlushTooLarge
-	ErrOldGeneration = appdb.ErrOldGeneration
-	ErrTooMuchWork   = appdb.ErrTooMuchWork
-	ErrOutOfMemory   = appdb.ErrOutOfMemory
+	ErrFlushTooLarge        = appdb.ErrFlushTooLarge
+	ErrOldGeneration        = appdb.ErrOldGeneration
+	ErrTooMuchWork          = appdb.ErrTooMuchWork
+	ErrOutOfMemory          = appdb.ErrOutOfMemory
+	ErrPlainKeysOutOfMemory = appdb.ErrPlainKeysOutOfMemory
 )
 
 type (

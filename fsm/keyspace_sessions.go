@@ -19,7 +19,7 @@ func (k sessionKeys) describe(slot sessionSlot) appdb.Session {
 	x := s.sessions.optionalFieldsOf(r)
 	return appdb.Session{
 		Ref: appdb.SessionRef(slot), Group: x.group, Seq: r.seq, Key: r.key, Name: x.name, User: s.users.name(r.user),
-		Value: s.arena.Get(x.value), CreatedMS: r.createdMS,
+		Value: s.arena.Get(x.value), CreatedMS: r.createdMS, AccessMS: x.accessMS,
 		Timer: appdb.Timer{UsedMS: r.lastUseMS, TTLMS: x.idleMS, WindowMS: x.windowMS},
 	}
 }
@@ -202,15 +202,26 @@ func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 	if c.HasNewTTL {
 		c.Timer.WindowMS = s.policies.at(r.policy).sessionTouchWindowMS(c.Timer.TTLMS)
 	}
+	accessMS := s.sessions.optionalFieldsOf(r).accessMS
 	s.sessions.freeValue(r)
 	setFlag(&r.flags, sessionIdleOverride, c.Timer.TTLMS != 0)
 	s.sessions.setOptionalFields(r, optionalFields{
 		value: s.sessions.putValue(c.Value), group: s.applications.EnsureGroup(c.Location),
-		name: []byte(c.Name), idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS,
+		name: []byte(c.Name), idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS, accessMS: accessMS,
 	})
 }
 
 func (k sessionKeys) Touch(ref appdb.SessionRef) { k.s.recordTouch(sessionSlot(ref), false) }
+
+func (k sessionKeys) RecordAccess(ref appdb.SessionRef, atMS int64) {
+	s, slot := k.s, sessionSlot(ref)
+	s.applications.UnindexSession(k.describe(slot))
+	r := s.sessions.mutable(slot)
+	x := s.sessions.optionalFieldsOf(r)
+	x.accessMS = max(x.accessMS, atMS)
+	s.sessions.setOptionalFields(r, x)
+	s.applications.IndexSession(k.describe(slot))
+}
 
 func (k sessionKeys) Remove(ref appdb.SessionRef, reason appdb.EndReason) {
 	slot := sessionSlot(ref)

@@ -277,6 +277,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 			end.observed = true
 		}
 		if s != nil {
+			m.access(s)
 			m.renew(s, keepTTL)
 			reply = keyspace.Bulk(s.value.text)
 		}
@@ -292,6 +293,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 	case op.Name == "del":
 		m.removeFor(s, fsm.CauseLogout)
 	default:
+		m.access(s)
 		m.renew(s, ttlArgument(op))
 	}
 	return keyspace.Int(1), ""
@@ -372,6 +374,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		return reply, malformedOperation
 	case old != nil && old.user.name == appUser:
 		old.value = value
+		m.access(old)
 		m.renew(old, ttl)
 		return keyspace.OK(), ""
 	case !strings.Contains(appUser, "/") && of.app.put.Settings.Realm != "cluster":
@@ -414,17 +417,32 @@ func (m *model) recognisesUsers(app *modelUser) bool {
 	return app.app.recognisesUsers || m.find(hasUser) != nil
 }
 
+func (s *modelSession) lastAccess() int64 { return max(s.lastUse, s.accessed) }
+
+// access records the first access of an anonymous session after its first second, and then one a minute.
+func (m *model) access(s *modelSession) {
+	due := s.created + 1000
+	if s.lastAccess() > due {
+		due = s.lastAccess() + 60_000
+	}
+	if s.isAnonymous() && m.recognisesUsers(s.value.of) && m.clock > due {
+		s.accessed = m.clock
+	}
+}
+
 // evictionOrder lists the sessions that an application loses at its memory quota.
 func (m *model) evictionOrder(app *modelUser) (ids []session.ID) {
 	var unused, used []*modelSession
 	for _, s := range m.of(func(s *modelSession) bool { return s.isAnonymous() && s.value.of == app }) {
-		if s.lastUse-s.created > 1000 {
+		if s.lastAccess()-s.created > 1000 {
 			used = append(used, s)
 		} else {
 			unused = append(unused, s)
 		}
 	}
-	slices.SortStableFunc(used, func(a, b *modelSession) int { return cmp.Compare(a.lastUse, b.lastUse) })
+	byAccess := func(a, b *modelSession) int { return cmp.Compare(a.lastAccess(), b.lastAccess()) }
+	slices.SortStableFunc(unused, byAccess)
+	slices.SortStableFunc(used, byAccess)
 	for _, s := range slices.Concat(unused, used) {
 		ids = append(ids, s.id)
 	}

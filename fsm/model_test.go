@@ -75,6 +75,7 @@ type modelUser struct {
 }
 
 type modelSession struct {
+	accessed int64 // of an anonymous session key
 	modelRelations
 	key         session.KeyHash
 	id          session.ID

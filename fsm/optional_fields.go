@@ -16,9 +16,10 @@ type optionalFields struct {
 
 	// If the flag sessionInApplication is set: the name of the Redis key, which aliases the arena; its value, which is
 	// freed with the session; and the group that has its application and database.
-	name  []byte
-	value mem.Ref
-	group appdb.GroupID
+	name     []byte
+	value    mem.Ref
+	group    appdb.GroupID
+	accessMS int64 // see appdb.Session
 
 	device deviceFields // with sessionNeedsDevice
 }
@@ -32,6 +33,7 @@ func (ss *sessionTable) optionalFieldsOf(r *sessionRec) optionalFields {
 func (x optionalFields) appendTo(b []byte, flags uint8) []byte {
 	b = appendUint64s(b, uint64(x.group)<<32|uint64(x.value))
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.idleMS)), uint64(x.windowMS))
+	b = binary.AppendUvarint(b, uint64(x.accessMS))
 	b = append(binary.AppendUvarint(b, uint64(len(x.name))), x.name...)
 	if flags&flagsWithOptionalFields&^(sessionInApplication|sessionIdleOverride) != 0 {
 		b = appendUint64s(b, uint64(x.activityMS), uint64(x.relations)<<32|uint64(x.node))
@@ -51,6 +53,8 @@ func parseOptionalFields(b []byte) (x optionalFields) {
 	window, windowBytes := binary.Uvarint(b[8+idleBytes:])
 	x.idleMS, x.windowMS = int64(idle), int64(window)
 	b = b[8+idleBytes+windowBytes:]
+	access, accessBytes := binary.Uvarint(b)
+	x.accessMS, b = int64(access), b[accessBytes:]
 	nameLength, lengthBytes := binary.Uvarint(b)
 	b = b[lengthBytes:]
 	x.name, b = b[:nameLength:nameLength], b[nameLength:]

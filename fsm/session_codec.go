@@ -45,7 +45,7 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		at := e.groups.Location(x.group)
 		m.KeyHash = nil
 		m.Value = &fsmpb.StoredValue{
-			Application: at.Application, Database: uint32(at.DB), Name: x.name,
+			Application: at.Application, Database: uint32(at.DB), Name: x.name, AccessMs: x.accessMS,
 			Value: compress.Value(e.blob(x.value)).Decode(),
 		}
 	}
@@ -276,13 +276,14 @@ func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) *session.
 	hasLoginOptions := n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0
 	err := cmp.Or(
 		check.That("value", m.AttributesVersion <= s.version, "has a version above the cluster's"),
+		check.Range("access_ms", v.AccessMs, 0, s.ClockMS),
 		check.That("value", !hasLoginOptions, "is set for a session with attributes, retired keys or options of a login"),
 	)
 	if err != nil {
 		return err
 	}
 	n.location = appdb.Location{Application: v.Application, DB: int(v.Database)}
-	n.optional.name = v.Name
+	n.optional.name, n.optional.accessMS = v.Name, v.AccessMs
 	n.value = v.Value
 	n.rec.flags |= sessionInApplication
 	return nil

@@ -41,6 +41,8 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 		case !r.belongsToApplication():
 			s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.ClockMS)) // the node has checked NoTickle
 			continue
+		case t.Access:
+			sessionKeys{s}.RecordAccess(appdb.SessionRef(slot), min(t.UsedMs, s.ClockMS))
 		case s.sessions.optionalFieldsOf(r).idleMS == t.TtlMs:
 			s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
 		}

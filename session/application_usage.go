@@ -14,8 +14,10 @@ type ApplicationUsage struct {
 	PlainKeys          int
 	MemoryBytes        int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
 	QuotaBytes         int64 // the effective memory quota; 0 = none, because the cluster's memory budget is not known yet
-	Databases          [Databases]DatabaseUsage
-	Incidents          []Incident // at most 64, sorted by kind and detail
+	// The part of MemoryBytes that is not sessions, and its limit: three quarters of QuotaBytes.
+	PlainKeyBytes, PlainKeyQuotaBytes int64
+	Databases                         [Databases]DatabaseUsage
+	Incidents                         []Incident // at most 64, sorted by kind and detail
 }
 
 // Databases is the number of Redis databases of an application.

@@ -26,7 +26,8 @@ func FromApplication(a session.Application) Application {
 	}
 }
 
-// ToDomain is the inverse of FromApplication. Usage.Databases stays empty: only INFO on the Redis port reports it.
+// ToDomain is the inverse of FromApplication. Usage lacks Databases and the bytes of plain keys: only
+// INFO on the Redis port reports them.
 func (m Application) ToDomain() session.Application {
 	u := m.Usage
 	return session.Application{

@@ -214,7 +214,7 @@ type Application struct {
 	CreatedAt Timestamp `json:"created_at"`
 
 	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
-	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+	// first. `volatile-ttl`: those, and plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 	// fail with `OOM`.
 	Eviction Eviction `json:"eviction"`
 
@@ -255,7 +255,7 @@ type Application struct {
 // ApplicationChange defines model for ApplicationChange.
 type ApplicationChange struct {
 	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
-	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+	// first. `volatile-ttl`: those, and plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 	// fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`
 
@@ -456,7 +456,7 @@ type DeviceBinding = session.DeviceBinding
 type Email = string
 
 // Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
-// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+// first. `volatile-ttl`: those, and plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 // fail with `OOM`.
 type Eviction = session.Eviction
 
@@ -802,7 +802,7 @@ type MigrationStep struct {
 // NewApplication defines model for NewApplication.
 type NewApplication struct {
 	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
-	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+	// first. `volatile-ttl`: those, and plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 	// fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`
 

@@ -117,6 +117,8 @@ func (c *conn) infoSections() []infoSection {
 			"used_memory", app.Usage.MemoryBytes, "used_memory_human", humanBytes(app.Usage.MemoryBytes),
 			"maxmemory", app.Usage.QuotaBytes, "maxmemory_human", humanBytes(app.Usage.QuotaBytes),
 			"maxmemory_policy", maxmemoryPolicy(app), "hydrastore_eviction", cmp.Or(app.Eviction, session.EvictAnonymous),
+			"hydrastore_used_memory_plain_keys", app.Usage.PlainKeyBytes,
+			"hydrastore_maxmemory_plain_keys", app.Usage.PlainKeyQuotaBytes,
 		}},
 		{"Persistence", []any{"loading", 0}},
 		{"Stats", []any{

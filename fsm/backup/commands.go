@@ -229,6 +229,9 @@ func (c *Importer) shiftTimestamps(s *fsmpb.StoredSession) {
 	if s.Device != nil {
 		s.Device.KeyExpiryMs += c.shiftMS
 	}
+	if s.Value.GetAccessMs() != 0 {
+		s.Value.AccessMs += c.shiftMS
+	}
 	if s.Claims != nil { // Extend does not vouch for what a provider or directory has said
 		s.Claims.ExpiryMs += c.clockShiftMS
 	}

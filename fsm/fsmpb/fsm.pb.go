@@ -3184,6 +3184,7 @@ type Touch struct {
 	// timer, and so its touch.
 	KeyHash       []byte           `protobuf:"bytes,5,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
 	Timestamps    *TimestampUpdate `protobuf:"bytes,6,opt,name=timestamps,proto3" json:"timestamps,omitempty"` // of a session key; applied whatever its TTL is by now
+	Access        bool             `protobuf:"varint,7,opt,name=access,proto3" json:"access,omitempty"`        // of an anonymous session key: extends no timeout, and only orders evictions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3258,6 +3259,13 @@ func (x *Touch) GetTimestamps() *TimestampUpdate {
 		return x.Timestamps
 	}
 	return nil
+}
+
+func (x *Touch) GetAccess() bool {
+	if x != nil {
+		return x.Access
+	}
+	return false
 }
 
 // TimestampUpdate is a save of a session key that only advanced timestamps within the string, or within one hash field.
@@ -7705,7 +7713,8 @@ type StoredValue struct {
 	Application   string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
 	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
 	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"` // see encodeValue in package fsm
+	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`                        // see encodeValue in package fsm
+	AccessMs      int64                  `protobuf:"varint,6,opt,name=access_ms,json=accessMs,proto3" json:"access_ms,omitempty"` // of the last Touch with access; 0 = none; not after the clock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7766,6 +7775,13 @@ func (x *StoredValue) GetValue() []byte {
 		return x.Value
 	}
 	return nil
+}
+
+func (x *StoredValue) GetAccessMs() int64 {
+	if x != nil {
+		return x.AccessMs
+	}
+	return 0
 }
 
 // RetiredKey is a session key that a rotation has replaced.
@@ -10293,7 +10309,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\aused_ms\x18[ \x01(\x03R\x06usedMs\"@\n" +
 	"\n" +
 	"TouchBatch\x122\n" +
-	"\atouches\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.TouchR\atouches\"\xbe\x01\n" +
+	"\atouches\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.TouchR\atouches\"\xd6\x01\n" +
 	"\x05Touch\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x17\n" +
 	"\aused_ms\x18\x02 \x01(\x03R\x06usedMs\x12\x16\n" +
@@ -10302,7 +10318,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\bkey_hash\x18\x05 \x01(\fR\akeyHash\x12B\n" +
 	"\n" +
 	"timestamps\x18\x06 \x01(\v2\".hydrastore.fsm.v1.TimestampUpdateR\n" +
-	"timestamps\"}\n" +
+	"timestamps\x12\x16\n" +
+	"\x06access\x18\a \x01(\bR\x06access\"}\n" +
 	"\x0fTimestampUpdate\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\fR\x05field\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12<\n" +
@@ -10743,12 +10760,13 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\"\n" +
 	"\rkey_expiry_ms\x18\x03 \x01(\x03R\vkeyExpiryMs\x12\x15\n" +
 	"\x06key_ms\x18\x04 \x01(\x03R\x05keyMs\x12\x1a\n" +
-	"\breported\x18\x05 \x01(\bR\breported\"u\n" +
+	"\breported\x18\x05 \x01(\bR\breported\"\x92\x01\n" +
 	"\vStoredValue\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
-	"\x05value\x18\x05 \x01(\fR\x05value\"S\n" +
+	"\x05value\x18\x05 \x01(\fR\x05value\x12\x1b\n" +
+	"\taccess_ms\x18\x06 \x01(\x03R\baccessMs\"S\n" +
 	"\n" +
 	"RetiredKey\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x19\n" +

@@ -130,7 +130,7 @@ func (s *Service) submitReclassificationBatch(application string, batch []*fsmpb
 			switch rejection := keyspace.Error(out.Error); {
 			case rejection == fsm.ErrOldGeneration:
 				return rejection
-			case rejection == fsm.ErrOutOfMemory:
+			case rejection == fsm.ErrOutOfMemory || rejection == fsm.ErrPlainKeysOutOfMemory:
 				*incomplete = rejection
 			case rejection == "" && out.Replies[0].Int == 0:
 				*incomplete = errors.New("a key was modified meanwhile")

@@ -55,5 +55,8 @@ func (s *Service) queueTouches(d fsm.DryRunResult) bool {
 		}
 		s.core.CountTouch(mode)
 	}
+	for _, access := range d.Accesses {
+		s.core.QueueTouch(access) // if it is dropped, the next read repeats it
+	}
 	return true
 }

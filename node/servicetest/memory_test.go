@@ -138,8 +138,8 @@ func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 	t.Parallel()
 	e := withBudget(t)
 	shop := e.applicationKey(session.Application{Name: "shop"})
-	_, err := nodetest.Exec(e.s, shop, "set", "cache", strings.Repeat("x", 600<<10))
-	e.ok("write a plain key", err)
+	_, err := nodetest.Exec(e.s, shop, "set", "sess:0123456789abcdef", strings.Repeat("x", 600<<10))
+	e.ok("write a session key", err)
 	e.policy("web", session.PolicyChange{AttributesWrite: ptr(session.WriteByBearer)})
 	large := `"` + strings.Repeat("x", 4000) + `"`
 	login := session.Login{User: "ada", Trusted: true, Policy: "web", Attributes: values("a", large)}

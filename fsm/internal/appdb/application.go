@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/btree"
-
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
@@ -76,8 +74,8 @@ type Application struct {
 	expiries    [databaseCount]int64 // of the databases, as in Table.expiries
 	notifyFlags string               // keyspace.NotifySetting
 
-	groups                                     [databaseCount]*group       // nil = the database has never had a session
-	evictionOrder                              *btree.BTreeG[evictionRank] // of its anonymous sessions
+	groups                                     [databaseCount]*group // nil = the database has never had a session
+	anonymous                                  anonymousSessions
 	sessions, userSessions, unreadableSessions int
 	sessionBytes                               int64
 }
@@ -117,7 +115,7 @@ func (t *Table) Add(s *Settings) *Application {
 	a := &Application{
 		settings:       s,
 		anonymousOwner: s.Name + username.RealmSeparator,
-		evictionOrder:  btree.NewG(treeDegree, evictionRank.less),
+		anonymous:      newAnonymousSessions(),
 	}
 	t.applications[s.Name] = a
 	return a

@@ -81,6 +81,9 @@ func (o *overlay) commitKey(k *txKey) {
 	if k.suppressed {
 		t.countIncident(o.app, session.IncidentStaleWrite, "", 1)
 	}
+	if o.mustRecordAccess(k) {
+		t.sessions.RecordAccess(k.session.ref, t.env.ClockMS)
+	}
 	if !k.dirty {
 		if k.readRenewsSession() {
 			t.sessions.Touch(k.session.ref)

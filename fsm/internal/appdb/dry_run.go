@@ -16,6 +16,8 @@ type DryRunResult struct {
 	// must go through the log.
 	NeedsLog bool
 	Touches  []Touch
+	// Accesses only order the eviction of anonymous sessions. No reply waits for them, and they may be dropped.
+	Accesses []*fsmpb.Touch
 	// Rewrite is set if the transaction needs the log only for this change. See DeferRewrite.
 	Rewrite *Rewrite
 	// NeedsClock means that the transaction needs the log only to advance the replicated clock to its time.
@@ -90,6 +92,10 @@ func (o *overlay) dryRun() (out DryRunResult) {
 			out.NeedsLog = true
 		case k.renewsSession():
 			out.Touches = append(out.Touches, o.newTouch(k))
+		}
+		if o.mustRecordAccess(k) {
+			id := k.session.timers.ID
+			out.Accesses = append(out.Accesses, &fsmpb.Touch{Id: id[:], UsedMs: o.now, Access: true})
 		}
 	}
 	out.NeedsClock = o.needsClock && !out.NeedsLog

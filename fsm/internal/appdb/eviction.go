@@ -1,37 +1,94 @@
 package appdb
 
 import (
-	"cmp"
-	"iter"
 	"slices"
+
+	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// UsersRecognisedKey exists in MetadataDatabase once a session has had a user under the application's current profile.
-const UsersRecognisedKey = "users-recognised"
+// A new anonymous session may belong to a login form that a visitor is filling in. So probationary sessions younger
+// than loginFormMS are evicted before reused ones only while they are more than one in probationaryShare. S3-FIFO gives
+// its probationary queue a tenth.
+const (
+	loginFormMS       = 10 * 60_000
+	probationaryShare = 8
+)
 
-// recognisesUsers reports whether the application's profile is known to find users. Until then, a session without a
-// user may be a login that the profile does not understand.
-func (a *Application) recognisesUsers() bool {
-	return a.userSessions > 0 || a.metadata(UsersRecognisedKey) != nil
+// evictionPlan selects the keys that make room for a transaction. It changes nothing until carryOut, so that a
+// transaction for which too little can be evicted costs no key.
+type evictionPlan struct {
+	o *overlay
+
+	probationary, reused segmentCursor
+	sessions             []SessionRef
+	sessionBytes         int64
+
+	volatile [keyspace.Databases]*kvstore.Item // the next candidate of each database; nil = none
+	keys     []volatileKey
+	keyBytes int64
 }
 
-// recordUsersRecognised keeps recognisesUsers true after the last user has logged out.
-func (t *Table) recordUsersRecognised(a *Application) {
-	if a.metadata(UsersRecognisedKey) == nil {
-		t.putMetadata(a, UsersRecognisedKey, keyspace.String("1"))
+type volatileKey struct {
+	db   int
+	item *kvstore.Item
+}
+
+// segmentCursor is the part of a segment of anonymousSessions that a plan has not passed.
+type segmentCursor struct {
+	segment *btree.BTreeG[evictionRank]
+	from    evictionRank
+	left    int
+}
+
+func newSegmentCursor(segment *btree.BTreeG[evictionRank]) segmentCursor {
+	return segmentCursor{segment: segment, left: segment.Len()}
+}
+
+// peek requires left > 0.
+func (c *segmentCursor) peek() (next evictionRank) {
+	c.segment.AscendGreaterOrEqual(c.from, func(r evictionRank) bool {
+		next = r
+		return false
+	})
+	return next
+}
+
+// pop requires left > 0.
+func (c *segmentCursor) pop() (seq uint64) {
+	next := c.peek()
+	c.from = evictionRank{next.accessMS, next.seq + 1}
+	c.left--
+	return next.seq
+}
+
+// newEvictionPlan returns an empty plan whose candidates are the keys that the application's setting allows to evict.
+func (o *overlay) newEvictionPlan() *evictionPlan {
+	p := &evictionPlan{o: o}
+	if o.mayEvictSessions() {
+		p.probationary = newSegmentCursor(o.app.anonymous.probationary)
+		p.reused = newSegmentCursor(o.app.anonymous.reused)
 	}
+	for db := range p.volatile {
+		if o.app.settings.Eviction == session.EvictVolatileTTL && !o.flushed[db] {
+			p.volatile[db] = o.app.databases[db].NextToExpire(nil)
+		}
+	}
+	return p
 }
 
-// mayEvictSessions reports whether the application's sessions without a user are known to be anonymous.
+// mayEvictSessions reports whether the application's sessions without a user may be evicted, which requires that they
+// are known to be anonymous.
 func (o *overlay) mayEvictSessions() bool {
-	if slices.ContainsFunc(o.keys, (*txKey).storesUserSession) { // also the first login needs room
+	switch {
+	case o.app.settings.Eviction == session.EvictNothing:
+		return false
+	case slices.ContainsFunc(o.keys, (*txKey).storesUserSession): // also the first login needs room
 		return true
-	}
-	if o.app.settings.Reclassifying && o.op.GetName() != opReclassify { // the new profile has not read all sessions yet
+	case o.app.settings.Reclassifying && o.op.GetName() != opReclassify: // the new profile has not read all sessions yet
 		return false
 	}
 	return o.app.recognisesUsers()
@@ -39,37 +96,86 @@ func (o *overlay) mayEvictSessions() bool {
 
 func (k *txKey) storesUserSession() bool { return k.storesSession() && k.owner != "" }
 
-// firstRequestMS is the time after a session's creation in which a use counts as part of the request that created it.
-// Many libraries create a session with one command, and fill it or set its TTL with the next.
-const firstRequestMS = 1000
+func (p *evictionPlan) freedBytes() int64 { return p.sessionBytes + p.keyBytes }
 
-// evictionRank orders an application's anonymous sessions. Those that were never used again, as a crawler leaves them,
-// come first, oldest first. The others follow by their last recorded use.
-type evictionRank struct {
-	lastUseMS int64 // 0 = never used again
-	seq       uint64
-}
-
-func evictionRankOf(s Session) evictionRank {
-	if s.Timer.UsedMS <= s.CreatedMS+firstRequestMS {
-		return evictionRank{seq: s.Seq}
+// addVolatileKeys adds plain keys until the plan's plain keys have that many bytes, or no more can be evicted.
+func (p *evictionPlan) addVolatileKeys(bytes int64) {
+	for p.keyBytes < bytes {
+		if !p.addVolatileKey() {
+			return
+		}
 	}
-	return evictionRank{lastUseMS: s.Timer.UsedMS, seq: s.Seq}
 }
 
-func (r evictionRank) less(other evictionRank) bool {
-	return cmp.Or(cmp.Compare(r.lastUseMS, other.lastUseMS), cmp.Compare(r.seq, other.seq)) < 0
-}
-
-// isEvictable reports whether a session's value is readable and names no user.
-func (t *Table) isEvictable(s Session) bool { return t.isAnonymous(s) && !s.isUnreadable() }
-
-func (o *overlay) evictUntil(target int64, class string, evictOne func() bool) {
-	var n int64
-	for o.app.memoryBytes() > target && evictOne() {
-		n++
+// addAnyKeys adds keys until the plan frees that many bytes, or no more can be evicted.
+func (p *evictionPlan) addAnyKeys(bytes int64) {
+	for p.freedBytes() < bytes {
+		if !p.addAny() {
+			return
+		}
 	}
-	o.t.countIncident(o.app, session.IncidentEvicted, class, n)
+}
+
+// addAny adds a key of the kind that holds more memory, so that neither a crawler nor a cache displaces the other. It
+// returns false if nothing more can be evicted.
+func (p *evictionPlan) addAny() bool {
+	a := p.o.app
+	if a.volatileKeyBytes()-p.keyBytes > a.anonymous.bytes-p.sessionBytes {
+		return p.addVolatileKey() || p.addSession()
+	}
+	return p.addSession() || p.addVolatileKey()
+}
+
+// addSession adds the next anonymous session, or returns false.
+func (p *evictionPlan) addSession() bool {
+	o := p.o
+	for p.probationary.left+p.reused.left > 0 && o.evictionWork <= maxEvictionWork {
+		s := o.t.sessions.BySeq(p.nextSegment().pop())
+		if !o.protectsKey(o.t.idOf(s)) {
+			o.evictionWork += sessionCommitCost
+			p.sessions = append(p.sessions, s.Ref)
+			p.sessionBytes += s.size()
+			return true
+		}
+	}
+	return false
+}
+
+// nextSegment requires that one of the segments has sessions left.
+func (p *evictionPlan) nextSegment() *segmentCursor {
+	if p.probationary.left == 0 {
+		return &p.reused
+	}
+	isFew := p.probationary.left*probationaryShare <= p.probationary.left+p.reused.left
+	isYoung := p.o.t.env.ClockMS-p.probationary.peek().accessMS < loginFormMS
+	if isFew && isYoung {
+		return &p.reused
+	}
+	return &p.probationary
+}
+
+// addVolatileKey adds the plain key that expires next, or returns false.
+func (p *evictionPlan) addVolatileKey() bool {
+	o := p.o
+	for o.evictionWork <= maxEvictionWork {
+		var next volatileKey
+		for db, it := range p.volatile {
+			if it != nil && (next.item == nil || it.ExpireAt < next.item.ExpireAt) {
+				next = volatileKey{db, it}
+			}
+		}
+		if next.item == nil {
+			return false
+		}
+		p.volatile[next.db] = o.app.databases[next.db].NextToExpire(next.item)
+		if !o.protectsKey(keyID{next.db, next.item.Hash}) {
+			o.evictionWork += plainCommitCost
+			p.keys = append(p.keys, next)
+			p.keyBytes += next.item.Size()
+			return true
+		}
+	}
+	return false
 }
 
 // protectsKey reports whether the transaction has accessed a key, which therefore must not be evicted. Skipping such a
@@ -82,45 +188,14 @@ func (o *overlay) protectsKey(id keyID) bool {
 	return true
 }
 
-// EvictionOrder iterates over the sequence numbers of the anonymous sessions, in the order in which the quota evicts
-// them.
-func (a *Application) EvictionOrder() iter.Seq[uint64] {
-	return func(yield func(uint64) bool) {
-		a.evictionOrder.Ascend(func(rank evictionRank) bool { return yield(rank.seq) })
+func (p *evictionPlan) carryOut() {
+	t, a := p.o.t, p.o.app
+	for _, ref := range p.sessions {
+		t.sessions.Remove(ref, EndEvicted)
 	}
-}
-
-func (o *overlay) evictAnonymousSession() bool {
-	var victim SessionRef
-	for seq := range o.app.EvictionOrder() {
-		if s := o.t.sessions.BySeq(seq); !o.protectsKey(o.t.idOf(s)) {
-			victim = s.Ref
-			break
-		}
+	for _, k := range p.keys {
+		t.removePlainKey(a, k.db, k.item, keyspace.ClassEvicted)
 	}
-	if victim == 0 || o.evictionWork > maxEvictionWork {
-		return false
-	}
-	o.evictionWork += sessionCommitCost
-	o.t.sessions.Remove(victim, EndEvicted)
-	return true
-}
-
-func (o *overlay) evictVolatileKey() bool {
-	var victim *kvstore.Item
-	var from int
-	for db := range keyspace.Databases {
-		it := o.app.databases[db].NextToExpire(func(it *kvstore.Item) bool {
-			return o.protectsKey(keyID{db, it.Hash})
-		})
-		if it != nil && !o.flushed[db] && (victim == nil || it.ExpireAt < victim.ExpireAt) {
-			victim, from = it, db
-		}
-	}
-	if victim == nil || o.evictionWork > maxEvictionWork {
-		return false
-	}
-	o.evictionWork += plainCommitCost
-	o.t.removePlainKey(o.app, from, victim, keyspace.ClassEvicted)
-	return true
+	t.countIncident(a, session.IncidentEvicted, "anonymous sessions", int64(len(p.sessions)))
+	t.countIncident(a, session.IncidentEvicted, "plain keys", int64(len(p.keys)))
 }

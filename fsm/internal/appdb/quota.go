@@ -12,6 +12,13 @@ import (
 // ErrOutOfMemory rejects a transaction that would exceed its application's quota, in the words of Redis.
 const ErrOutOfMemory keyspace.Error = "OOM command not allowed when used memory > 'maxmemory'."
 
+// ErrPlainKeysOutOfMemory rejects a transaction that would exceed plainKeyQuota.
+const ErrPlainKeysOutOfMemory keyspace.Error = "OOM command not allowed when keys other than sessions use more than " +
+	"three quarters of 'maxmemory'."
+
+// plainKeyQuota returns the part of a quota that plain keys may hold. The rest keeps a full cache from stopping logins.
+func plainKeyQuota(quota int64) int64 { return quota - quota/4 }
+
 // maxExtraEviction bounds the bytes that a write evicts beyond its own need after the quota was lowered.
 const maxExtraEviction = 256 << 10
 
@@ -97,64 +104,98 @@ func (a *Application) plainKeyBytes() (bytes int64) {
 	return bytes
 }
 
-// memoryGrowth returns how many bytes the transaction adds to the databases that clients can select (data), and to all
-// databases including internal ones (total).
-func (o *overlay) memoryGrowth() (data, total int64) {
-	var bytes [databaseCount]int64
+// volatileKeyBytes returns the part of plainKeyBytes that clients' keys with a TTL hold.
+func (a *Application) volatileKeyBytes() (bytes int64) {
+	for db := range keyspace.Databases {
+		bytes += a.databases[db].ExpiringBytes
+	}
+	return bytes
+}
+
+// memoryGrowth is the bytes that a transaction adds, or frees if they are negative.
+type memoryGrowth struct {
+	sessions  int64
+	plainKeys int64 // in the databases that clients can select
+	internal  int64 // in the others
+}
+
+func (g *memoryGrowth) addPlain(db int, bytes int64) {
+	if db < keyspace.Databases {
+		g.plainKeys += bytes
+	} else {
+		g.internal += bytes
+	}
+}
+
+func (o *overlay) memoryGrowth() (g memoryGrowth) {
 	for _, k := range o.keys {
 		switch {
 		case !k.dirty:
 			continue
 		case k.Value != nil && k.isSession:
-			bytes[k.db] += sessionSize(len(k.name), len(k.blob))
+			g.sessions += sessionSize(len(k.name), len(k.blob))
 		case k.Value != nil:
-			bytes[k.db] += (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size()
+			g.addPlain(k.db, (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size())
 		}
 		if k.session != nil {
-			bytes[k.db] -= k.session.size
+			g.sessions -= k.session.size
 		} else if !o.flushed[k.db] {
-			bytes[k.db] -= k.item.Size()
+			g.addPlain(k.db, -k.item.Size())
 		}
 	}
-	for db, n := range bytes {
-		if o.flushed[db] {
-			n -= o.app.databases[db].Bytes
-		}
-		total += n
-		if db < keyspace.Databases {
-			data += n
+	for db, flushed := range o.flushed {
+		if flushed {
+			g.addPlain(db, -o.app.databases[db].Bytes)
 		}
 	}
-	return data, total
+	return g
 }
 
-// reserveMemory evicts keys until the transaction fits into the application's memory quota or, if the quota is already
-// exceeded, does not increase usage.
+// shortage is the bytes by which a transaction would exceed a limit. One that was exceeded before, as after the quota
+// was lowered, only needs its usage not to increase.
+type shortage struct {
+	needed int64 // or the transaction is rejected
+	wanted int64 // at least needed
+}
+
+func newShortage(limit, used, growth int64) shortage {
+	if growth <= 0 {
+		return shortage{}
+	}
+	excess := used + growth - limit
+	return shortage{needed: min(excess, growth), wanted: min(excess, growth+maxExtraEviction)}
+}
+
+// reserveMemory evicts keys until the transaction fits into the application's memory quota. After an error it has
+// evicted nothing.
 func (o *overlay) reserveMemory() error {
-	data, growth := o.memoryGrowth()
+	g := o.memoryGrowth()
+	growth := g.sessions + g.plainKeys + g.internal
 	if growth <= 0 {
 		return nil
 	}
-	quota, before := o.t.quota(o.t.memoryUse(), o.app), o.app.memoryBytes()
-	if data <= 0 { // allow some slack: a client may need a WATCH or a new script just to release a lock
-		quota += quota / 16
-	}
-	if quota == 0 || before+growth <= quota {
+	quota := o.t.quota(o.t.memoryUse(), o.app)
+	if quota == 0 {
 		return nil
 	}
-	if growth > quota || o.app.settings.Eviction == session.EvictNothing {
+	plain := newShortage(plainKeyQuota(quota), o.app.plainKeyBytes(), g.plainKeys)
+	if g.sessions+g.plainKeys <= 0 { // allow some slack: a client may need a WATCH or a new script just to release a lock
+		quota += quota / 16
+	}
+	total := newShortage(quota, o.app.memoryBytes(), growth)
+	if plain.wanted <= 0 && total.wanted <= 0 {
+		return nil
+	}
+	p := o.newEvictionPlan()
+	p.addVolatileKeys(plain.wanted)
+	if p.keyBytes < plain.needed {
+		return ErrPlainKeysOutOfMemory
+	}
+	p.addAnyKeys(total.wanted)
+	if p.freedBytes() < total.needed {
 		return ErrOutOfMemory
 	}
-	target := max(quota, before-maxExtraEviction) - growth
-	if o.mayEvictSessions() {
-		o.evictUntil(target, "anonymous sessions", o.evictAnonymousSession)
-	}
-	if o.app.settings.Eviction == session.EvictVolatileTTL {
-		o.evictUntil(target, "plain keys", o.evictVolatileKey)
-	}
-	if o.app.memoryBytes()+growth > max(quota, before) {
-		return ErrOutOfMemory
-	}
+	p.carryOut()
 	return nil
 }
 
@@ -190,6 +231,7 @@ func (t *Table) describe(use memoryUse, a *Application) session.Application {
 		UserSessions: a.userSessions, UnreadableSessions: a.unreadableSessions, UsersRecognised: a.recognisesUsers(),
 		SessionsWithoutTTL: a.sessionsWithoutTTL(),
 	}
+	out.Usage.PlainKeyBytes, out.Usage.PlainKeyQuotaBytes = a.plainKeyBytes(), plainKeyQuota(out.Usage.QuotaBytes)
 	for db := range keyspace.Databases {
 		out.Usage.PlainKeys += a.databases[db].Len
 		out.Usage.Databases[db] = a.databaseUsage(db)

@@ -14,15 +14,16 @@ import (
 
 // loadedSession is a session as a transaction found it.
 type loadedSession struct {
-	ref    SessionRef
-	seq    uint64
-	owner  string // "" = anonymous
-	value  keyspace.Value
-	size   int64
-	timer  Timer
-	timers Timers
-	policy PolicyTimeouts
-	kept   bool // set by commit
+	ref         SessionRef
+	seq         uint64
+	owner       string // "" = anonymous
+	value       keyspace.Value
+	size        int64
+	timer       Timer
+	timers      Timers
+	policy      PolicyTimeouts
+	accessDueMS int64 // see Table.accessDueMS
+	kept        bool  // set by commit
 }
 
 const errForeignKey = errMalformedOperation + ": the key's hash belongs to a session of another application or database"
@@ -61,7 +62,7 @@ func (o *overlay) loadSession(k *txKey) {
 	k.unreadable = s.isUnreadable()
 	k.session = &loadedSession{
 		ref: s.Ref, seq: s.Seq, owner: k.owner, value: k.Value, size: s.size(), timer: s.Timer,
-		timers: t.sessions.Timers(s.Ref), policy: t.sessions.PolicyTimeouts(s.Ref),
+		timers: t.sessions.Timers(s.Ref), policy: t.sessions.PolicyTimeouts(s.Ref), accessDueMS: t.accessDueMS(o.app, s),
 	}
 	k.continues = k.session
 }

@@ -44,6 +44,8 @@ type Sessions interface {
 	Rewrite(ref SessionRef, c Content)
 	// Touch records a use of an active session at the replicated clock.
 	Touch(SessionRef)
+	// RecordAccess records a read or write of an anonymous session for the order of eviction. It extends no timeout.
+	RecordAccess(ref SessionRef, atMS int64)
 	// Remove removes an active session for the reason EndDeleted, EndReplaced or EndEvicted.
 	Remove(ref SessionRef, reason EndReason)
 	// RemoveEnded removes a session that is not active.
@@ -67,6 +69,7 @@ type Session struct {
 	User      []byte // the name of its user, or the application's AnonymousOwner
 	Value     compress.Value
 	CreatedMS int64
+	AccessMS  int64 // see Sessions.RecordAccess; 0 = none
 	Timer     Timer
 }
 
@@ -119,7 +122,7 @@ func (t *Table) IndexSession(s Session) {
 	g := t.groups[s.Group]
 	g.sessions.ReplaceOrInsert(s.Seq)
 	if t.isEvictable(s) {
-		g.app.evictionOrder.ReplaceOrInsert(evictionRankOf(s))
+		g.app.anonymous.add(s)
 	}
 	t.adjustCounts(s, 1)
 }
@@ -129,7 +132,7 @@ func (t *Table) UnindexSession(s Session) {
 	g := t.groups[s.Group]
 	g.sessions.Delete(s.Seq)
 	if t.isEvictable(s) {
-		g.app.evictionOrder.Delete(evictionRankOf(s))
+		g.app.anonymous.remove(s)
 	}
 	t.adjustCounts(s, -1)
 }
@@ -155,10 +158,10 @@ func (t *Table) SessionUsed(s Session, usedMS int64) {
 	if !t.isEvictable(s) {
 		return
 	}
-	order := t.groups[s.Group].app.evictionOrder
-	order.Delete(evictionRankOf(s))
+	anonymous := &t.groups[s.Group].app.anonymous
+	anonymous.remove(s)
 	s.Timer.UsedMS = usedMS
-	order.ReplaceOrInsert(evictionRankOf(s))
+	anonymous.add(s)
 }
 
 // SessionEnded must be called before a session key is removed. It leaves a tombstone and notifies listeners.

@@ -34,9 +34,9 @@ func (it *Item) Expired(now int64) bool { return it.ExpireAt != 0 && it.ExpireAt
 
 // Table is a set of items with distinct hashes. The zero Table is empty. Reads may run concurrently with each other.
 type Table struct {
-	byHash, byExpiry *btree.BTreeG[*Item]
-	Len, Expiring    int   // all items, and those with an expiry
-	Bytes            int64 // the sum of their sizes
+	byHash, byExpiry     *btree.BTreeG[*Item]
+	Len, Expiring        int   // all items, and those with an expiry
+	Bytes, ExpiringBytes int64 // the sums of their sizes
 }
 
 const degree = 16
@@ -70,9 +70,11 @@ func (t *Table) Put(it *Item) {
 	}
 	if old != nil && old.ExpireAt != 0 {
 		t.byExpiry.Delete(old)
+		t.ExpiringBytes -= old.Size()
 	}
 	if it.Value != nil && it.ExpireAt != 0 {
 		t.byExpiry.ReplaceOrInsert(it)
+		t.ExpiringBytes += it.Size()
 	}
 	t.Len = t.byHash.Len()
 	t.Expiring = t.byExpiry.Len()
@@ -91,16 +93,21 @@ func (t *Table) AllFrom(start [32]byte) iter.Seq[*Item] {
 // All iterates over all items in hash order.
 func (t *Table) All() iter.Seq[*Item] { return t.AllFrom([32]byte{}) }
 
-// NextToExpire returns the item with the earliest expiry that skip, which may be nil, does not exclude; nil if none.
-func (t *Table) NextToExpire(skip func(*Item) bool) (next *Item) {
-	if t.Expiring > 0 {
-		t.byExpiry.Ascend(func(it *Item) bool {
-			if skip == nil || !skip(it) {
-				next = it
-			}
-			return next == nil
-		})
+// NextToExpire returns the item that expires next after a stored one, or first of all if after is nil; nil if none.
+func (t *Table) NextToExpire(after *Item) (next *Item) {
+	if t.Expiring == 0 {
+		return nil
 	}
+	if after == nil {
+		next, _ = t.byExpiry.Min()
+		return next
+	}
+	t.byExpiry.AscendGreaterOrEqual(after, func(it *Item) bool {
+		if it != after {
+			next = it
+		}
+		return next == nil
+	})
 	return next
 }
 

@@ -33,13 +33,14 @@ type touchKey struct {
 	id     session.ID
 	ttlMS  int64
 	tickle bool
+	access bool
 	// Each save with other timestamps is written, because only apply can tell which ones the stored value accepts.
 	field, digest string
 }
 
 func touchKeyOf(t *fsmpb.Touch) touchKey {
 	u := t.Timestamps
-	return touchKey{session.ID(t.Id), t.TtlMs, t.Tickle, string(u.GetField()), string(u.GetDigest())}
+	return touchKey{session.ID(t.Id), t.TtlMs, t.Tickle, t.Access, string(u.GetField()), string(u.GetDigest())}
 }
 
 func newTouchQueue() *touchQueue {
