@@ -405,7 +405,8 @@ func compareBackwards(t *testing.T, h *history, got *fsm.Machine, f session.Filt
 // compareValues compares what applications read.
 func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	t.Helper()
-	for name, u := range want.users {
+	for _, name := range slices.Sorted(maps.Keys(want.users)) { // the history's random numbers depend on the order
+		u := want.users[name]
 		a, ok := got.Application(name)
 		if ok != (u.app != nil) || (ok && a.Realm != u.app.put.Settings.Realm) {
 			t.Fatalf("application %q: %+v %v", name, a, ok)

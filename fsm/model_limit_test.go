@@ -88,6 +88,7 @@ type modelLimit struct {
 	cause   fsm.SessionEndCause
 	owner   bool
 	of      func(*modelSession) bool // the stored sessions in its scope
+	covers  func(*modelSession) bool // also those that it does not count
 }
 
 // enforceLimits admits s under the limits, in place of the replaced and the chosen session, or sets the rejection.
@@ -144,6 +145,7 @@ func (m *model) limitsOf(s *modelSession) (limits []modelLimit) {
 					cause,
 					owner,
 					func(o *modelSession) bool { return o.parent == nil && (countPermanent || !o.permanent) && scope(o) },
+					scope,
 				},
 			)
 		}
@@ -275,7 +277,8 @@ func (m *model) firstEnded(l modelLimit) *modelSession {
 			)
 		})
 	}
-	due := m.of(func(s *modelSession) bool { return l.of(s) && s.deadline() <= m.clock })
+	// Delegated sessions free no room, but they are in the same order of expiry.
+	due := m.of(func(s *modelSession) bool { return l.covers(s) && s.deadline() <= m.clock })
 	if len(due) > 0 {
 		return minSession(due, func(a, b *modelSession) int {
 			return cmp.Or(cmp.Compare(a.deadline(), b.deadline()), bytes.Compare(a.id[:], b.id[:]))
