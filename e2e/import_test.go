@@ -130,7 +130,7 @@ func TestImport(t *testing.T) {
 	r.do(r.old, "EXPIRE", sessionPrefix+"hash", 3600)
 	r.do(r.old, "SET", sessionPrefix+"endless", annsSession("one"))
 	r.do(r.old, "SET", sessionPrefix+"stays_LOCK", "token", "PX", 30_000_000)
-	r.do(r.old, "XADD", "events", "*", "a", 1)
+	r.do(r.old, "XGROUP", "CREATE", "events", "workers", "$", "MKSTREAM")
 	r.runImport("8 imported", "1 skipped: locks", "1 skipped: unsupported types")
 	r.wantValue(sessionPrefix+"stays", annsSession("one"))
 	r.wantTTL(sessionPrefix+"stays", time.Hour)
@@ -187,6 +187,7 @@ func TestImport_CopiesAllTypes(t *testing.T) {
 		for _, read := range [][]any{
 			{"GET", "n"}, {"LRANGE", "queue", 0, -1}, {"SMISMEMBER", "tags", "a", "b"}, {"HGETALL", "h"}, {"TTL", "n"},
 			{"ZRANGE", "z", 0, -1, "WITHSCORES"}, {"ZCARD", "large"},
+			{"XRANGE", "events", "-", "+"}, {"XREVRANGE", "long", "+", "-", "COUNT", 2}, {"XLEN", "long"}, {"TYPE", "empty"},
 		} {
 			if got, want := r.new.Do(t.Context(), read...), r.old.Do(t.Context(), read...); got.String() != want.String() {
 				t.Errorf("got %v, want %v", got, want)
@@ -197,20 +198,30 @@ func TestImport_CopiesAllTypes(t *testing.T) {
 		{"INCR", "n"}, {"RPUSH", "queue", "b", "a", "b"}, {"SADD", "tags", "b", "a"}, {"HSET", "h", "f", ""},
 		{"ZADD", "z", 0.1, "a", "-inf", "b"}, {"EXPIRE", "z", 3600},
 		{"EVAL", "for i = 1, 100000 do redis.call('zadd', 'large', i, i) end return 1", 0},
+		{"XADD", "events", 1, "b", "1", "a", "", "b", "2"}, {"XADD", "events", 5, "a", "b"}, {"XDEL", "events", 5},
+		{"XADD", "empty", "MAXLEN", 0, 7, "a", "b"},
+		{"EVAL", "for i = 1, 5000 do redis.call('xadd', 'long', i, 'n', i) end return 1", 0},
 	} {
 		r.do(r.old, write...)
 	}
-	r.runImport("6 imported")
+	r.runImport("9 imported")
 	compare()
+	for _, name := range []string{"events", "empty"} {
+		got, want := r.new.XInfoStream(t.Context(), name).Val(), r.old.XInfoStream(t.Context(), name).Val()
+		if got == nil || got.LastGeneratedID != want.LastGeneratedID || got.MaxDeletedEntryID != want.MaxDeletedEntryID {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
 	r.wantTTL("z", time.Hour)
 	r.do(r.old, "LPOP", "queue")
 	r.do(r.old, "SREM", "tags", "a")
 	r.do(r.old, "ZINCRBY", "z", 1, "a")
-	r.runImport("0 imported", "3 updated", "3 unchanged")
+	r.do(r.old, "XADD", "events", "*", "c", "d")
+	r.runImport("0 imported", "4 updated", "5 unchanged")
 	compare()
 	r.do(r.new, "LPOP", "queue", 2) // its jobs must not run again
 	r.do(r.old, "RPUSH", "queue", "c")
-	r.runImport("0 imported", "5 unchanged", "1 skipped: ended")
+	r.runImport("0 imported", "8 unchanged", "1 skipped: ended")
 }
 
 // This test runs the whole migration: check, import, and revoke a user.
@@ -230,14 +241,14 @@ func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 		r.do(r.old, "SET", fmt.Sprintf("session:violet%037d", i), value, "EX", 3600)
 	}
 	r.do(r.old, "RPUSH", "violet", strings.Repeat("x", 30<<10))
-	r.do(r.old, "XADD", "events", "*", "a", 1)
+	r.do(r.old, "XGROUP", "CREATE", "events", "workers", "$", "MKSTREAM")
 	r.do(r.old, "COPY", "violet", "violet", "DB", 2)
 	r.do(r.old, "ACL", "SETUSER", "reader", "on", ">violet", "~*", "+@read", "+@connection", "+info")
 	r.connect("reader.url", "redis://reader:violet@"+r.old.Options().Addr)
 	out := command{args: []string{"app", "check", "--from-file", "reader.url"}, dir: r.dir}.run(t)
 	for _, want := range []string{
-		"100, 75% with a user", "30 KiB (plain list)", "XADD (1 call)", "1 of an unsupported type", "/2 also has keys",
-		"remember-me", "hydrastore app add NAME --framework flask\n",
+		"100, 75% with a user", "30 KiB (plain list)", "XGROUP CREATE (1 call)", "1 of an unsupported type",
+		"/2 also has keys", "remember-me", "hydrastore app add NAME --framework flask\n",
 	} {
 		if !strings.Contains(out.stdout, want) || strings.Contains(out.stdout+out.stderr, "violet") {
 			t.Fatalf("want %q and no secret in:\n%s%s", want, out.stdout, out.stderr)

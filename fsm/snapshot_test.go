@@ -145,7 +145,8 @@ func oneOfEach(l *log) {
 				transaction(first+11, setText(first, "ends", "shop/ann")), transaction(0, operation("del", sessionKey(first))),
 				transaction(first+12, setText(first+1, "stays", "shop/ann"), operation("hset", sessionKey(first+2), "a", "b"),
 					operation("psetex", "lock", "5000", "mine"), operation("zadd", "z", "1.5",
-						"a")),
+						"a"), operation("xadd", "events", "1-1", "a", "b"),
+					operation("xadd", "empty", "maxlen", "0", "7", "a", "b")),
 			}}),
 	} {
 		l.must(c)

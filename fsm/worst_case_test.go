@@ -66,7 +66,8 @@ type worstCaseFixture struct {
 	serial int
 }
 
-var worstCaseKeys = strings.Fields("list set hash zset lex list2 set2 zset2 ints fields scores names text string huge")
+var worstCaseKeys = strings.Fields(
+	"list set hash zset lex stream list2 set2 zset2 ints fields scores names text string huge wide")
 
 func newWorstCaseFixture(t testing.TB, size int, limit keyspace.Work) *worstCaseFixture {
 	f := &worstCaseFixture{shop: newShop(t, fsm.Options{}), size: size, limit: limit, random: rand.New(rand.NewPCG(1, 2))}
@@ -80,6 +81,8 @@ func newWorstCaseFixture(t testing.TB, size int, limit keyspace.Work) *worstCase
 	} {
 		f.load(fsm.ScriptDatabase, template, n, 1000)
 	}
+	f.load(fsm.ScriptDatabase, "xadd wide 1 ( $i 1 )", medium, medium)
+	f.loadStream()
 	f.load(keyspace.SystemDatabase, "zadd "+keyspace.PubSubServers+" 0 node", 1, 1)
 	f.load(keyspace.SystemDatabase, "hset "+keyspace.PubSubChannels+"node $64k 1 ( $i 1 )", 1000, 1000)
 	f.load(keyspace.SystemDatabase, "hset "+keyspace.PubSubPatterns+"node $class 1 ( *$i 1 )", 100, 100)
@@ -94,6 +97,19 @@ func (f *worstCaseFixture) load(db uint32, template string, n, perCommand int) {
 		out := f.apply(transaction(int(f.index), op), 0).Outcomes[0]
 		if out.Error != "" || keyspace.Kind(out.Replies[0].Kind) == keyspace.KindError {
 			f.t.Fatalf("%.80s: %v", template, out)
+		}
+	}
+}
+
+// loadStream adds an entry for each member of the large keys, whose ID is 1-MEMBER.
+func (f *worstCaseFixture) loadStream() {
+	for f.serial = 0; f.serial < f.size; {
+		tx := transaction(int(f.index))
+		for range min(1000, f.size-f.serial) {
+			tx.Operations = append(tx.Operations, f.operation(fsm.ScriptDatabase, "xadd stream ( 1-$i ) field value", 1))
+		}
+		if out := f.apply(tx, 0).Outcomes[0]; out.Error != "" {
+			f.t.Fatal(out.Error)
 		}
 	}
 }

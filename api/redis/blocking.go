@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -13,6 +14,8 @@ import (
 const (
 	// waitOverhead covers the queue entry for one key of a blocked client.
 	waitOverhead = 192
+	// readOverhead is the same for XREAD, where a key may need a readerGroup of its own.
+	readOverhead = 512
 	// probeTimeout is how long a woken client's socket is read to detect a disconnect before the pop.
 	probeTimeout = 200 * time.Microsecond
 )
@@ -37,7 +40,7 @@ func (c *conn) blockingPop(r request) {
 		return
 	}
 	defer c.account.release(r.held + len(keys)*waitOverhead)
-	w := c.newPopWaiter(r.command.data.Awaits, keys, timeout)
+	w := &popWaiter{waiter: c.newWaiter(r.command.data.Awaits, keys, timeout)}
 	var reply keyspace.Reply
 	for err = errRequeue; errors.Is(err, errRequeue); {
 		c.flush()
@@ -49,11 +52,11 @@ func (c *conn) blockingPop(r request) {
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
 }
 
-func (c *conn) newPopWaiter(valueType keyspace.Type, keys []string, timeout time.Duration) *popWaiter {
-	w := &popWaiter{transport: &c.transport}
+func (c *conn) newWaiter(valueType keyspace.Type, keys []string, timeout time.Duration) *waiter {
+	w := &waiter{transport: &c.transport}
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
-		w.keys = append(w.keys, blockingPopKey{c.client.db, key, valueType})
+		w.keys = append(w.keys, blockingKey{c.client.db, key, valueType})
 	}
 	if timeout > 0 {
 		w.deadline = time.Now().Add(timeout)
@@ -82,14 +85,14 @@ func (c *conn) awaitPop(pop contract.Command, w *popWaiter) (keyspace.Reply, err
 			return replies[0], nil
 		}
 		if c.client.blocked && errors.Is(err, keyspace.ErrWrongType) {
-			err = c.wrongTypeErrorIfUnblocked(w)
+			err = c.wrongTypeErrorIfUnblocked(c.requestContext(), w.waiter)
 		}
 		if err != nil || last {
 			return keyspace.Reply{Kind: keyspace.KindNullArray}, err
 		}
 		queues.markWaiterBlocked(w)
 		c.setBlocked(true)
-		if err := c.awaitPopRetrySignal(w); err != nil {
+		if err := c.awaitRetrySignal(w.waiter); err != nil {
 			return keyspace.Reply{}, err
 		}
 	}
@@ -98,12 +101,12 @@ func (c *conn) awaitPop(pop contract.Command, w *popWaiter) (keyspace.Reply, err
 // wrongTypeErrorIfUnblocked decides whether a blocked client receives a WRONGTYPE error or keeps waiting (nil). As in
 // Redis, only a key of the awaited type unblocks the client; the error then concerns another key, such as BLMOVE's
 // destination.
-func (c *conn) wrongTypeErrorIfUnblocked(w *popWaiter) error {
+func (c *conn) wrongTypeErrorIfUnblocked(ctx context.Context, w *waiter) error {
 	var commands []contract.Command
 	for _, key := range w.keys {
 		commands = append(commands, contract.Command{DB: key.db, Name: "type", Args: []string{key.name}})
 	}
-	types, err := runTransaction(c.requestContext(), c.keyspace, commands...)
+	types, err := runTransaction(ctx, c.keyspace, commands...)
 	awaited := func(r keyspace.Reply) bool { return r.Str == w.keys[0].valueType.String() }
 	if slices.ContainsFunc(types, awaited) && !w.signaled.Load() {
 		return keyspace.ErrWrongType
@@ -111,9 +114,9 @@ func (c *conn) wrongTypeErrorIfUnblocked(w *popWaiter) error {
 	return err
 }
 
-// awaitPopRetrySignal blocks until a key may have changed or the deadline has passed. Meanwhile it buffers the client's
+// awaitRetrySignal blocks until a key may have changed or the deadline has passed. Meanwhile it buffers the client's
 // input, because a disconnect can be detected only after all earlier input has been read.
-func (c *conn) awaitPopRetrySignal(w *popWaiter) error {
+func (c *conn) awaitRetrySignal(w *waiter) error {
 	t, scratch := &c.transport, make([]byte, smallChunk)
 	for !c.shouldStopBlocking() {
 		deadline, due := w.deadline, w.signaled.Load() || deadlinePassed(w.deadline)

@@ -145,6 +145,8 @@ func (c *conn) start(r request) {
 	switch {
 	case r.command.handle != nil:
 		r.command.handle(c, r)
+	case r.command.data.Awaits == keyspace.TypeStream:
+		c.blockingRead(r)
 	case r.command.data.Timeout != nil:
 		c.blockingPop(r)
 	default:

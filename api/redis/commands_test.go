@@ -162,7 +162,7 @@ func TestCommands_Reply(t *testing.T) {
 			EXEC → -ERR EXEC without MULTI
 			DISCARD → -ERR DISCARD without MULTI
 			MULTI → +OK
-			XADD k v → -UNSUPPORTED XADD is not supported by Hydrastore
+			XGROUP CREATE k g $ → -UNSUPPORTED XGROUP is not supported by Hydrastore
 			SET k w → +QUEUED
 			EXEC → -EXECABORT Transaction discarded because of previous errors.
 			GET k → "v"
@@ -269,5 +269,24 @@ func TestMaxmemoryPolicy_IsNoevictionOnlyIfNothingIsEvicted(t *testing.T) {
 		wantPolicy(want.beforeLogin)
 		w.play("+OK", "SET sess:1 {in}")
 		wantPolicy(want.afterLogin)
+	}
+}
+
+func TestUnsupported_NamesTheCommand(t *testing.T) {
+	t.Parallel()
+	w := start(t).open()
+	for line, name := range map[string]string{
+		"XINFO GROUPS k": "XINFO GROUPS", "XADD k KEEPREF * a b": "XADD KEEPREF", "MEMORY DOCTOR": "MEMORY DOCTOR",
+		"SET k v IFDEQ 00": "SET IFDEQ", "XREADGROUP GROUP g c STREAMS k >": "XREADGROUP", "SCRIPT KILL": "KILL",
+	} {
+		words := strings.Fields(line)
+		inScript := append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, words...)
+		got := strings.ToUpper(w.do(words...))
+		if !strings.HasPrefix(got, "-UNSUPPORTED") || !strings.Contains(got, name) {
+			t.Errorf("%s: got %s", line, got)
+		}
+		if got := w.do(inScript...); !strings.HasPrefix(got, "-UNSUPPORTED") || !strings.Contains(got, words[0]) {
+			t.Errorf("%s in a script: got %s", line, got)
+		}
 	}
 }

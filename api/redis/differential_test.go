@@ -152,7 +152,7 @@ func (d *differential) compare(s sequence) string {
 func (d *differential) stateReads() (commands [][]string) {
 	const script = `
 		local reads = {string = {'get'}, hash = {'hgetall'}, list = {'lrange', '0', '-1'}, set = {'smembers'},
-			zset = {'zrange', '0', '-1', 'WITHSCORES'}}
+			zset = {'zrange', '0', '-1', 'WITHSCORES'}, stream = {'xrange', '-', '+'}}
 		local all = {}
 		for db = 0, 2 do
 			redis.call('select', db)
@@ -162,6 +162,7 @@ func (d *differential) stateReads() (commands [][]string) {
 				local read = reads[redis.call('type', key).ok]
 				table.insert(all, {read[1], key, unpack(read, 2)})
 				table.insert(all, {'pexpiretime', key})
+				table.insert(all, {'xinfo', 'stream', key})
 			end
 		end
 		return all`
@@ -247,6 +248,10 @@ func normalize(name string, command []string, r *keyspace.Reply) {
 	switch name {
 	case "time", "randomkey", "spop", "srandmember", "hrandfield", "zrandmember":
 		mapStrings(r, func(string) string { return "" })
+	case "memory":
+		r.Int = min(r.Int, 1)
+	case "xinfo":
+		r.Elems = withoutStreamInternals(r.Elems)
 	case "keys", "scan", "smembers", "sscan", "sdiff", "sinter", "sunion", "hkeys", "hvals":
 		sortGroups(r.Elems, 1)
 	case "hgetall", "hscan", "zscan", "pubsub":
@@ -256,6 +261,17 @@ func normalize(name string, command []string, r *keyspace.Reply) {
 			sortGroups(r.Elems, 2)
 		}
 	}
+}
+
+// withoutStreamInternals removes the fields of XINFO STREAM that describe Redis's tree and its idempotent producers.
+func withoutStreamInternals(info []keyspace.Reply) (kept []keyspace.Reply) {
+	for field := range slices.Chunk(info, 2) {
+		prefix, _, _ := strings.Cut(field[0].Str, "-")
+		if !slices.Contains([]string{"radix", "idmp", "pids", "iids"}, prefix) {
+			kept = append(kept, field...)
+		}
+	}
+	return kept
 }
 
 // shortestScore respells a long score: Redis uses Grisu2, which sometimes picks other digits for the same float64.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // keyspaceEventHub passes the events of one application to its subscribers and blocked clients at this node.
@@ -12,6 +13,7 @@ type keyspaceEventHub struct {
 	broker   *pubsubBroker
 	registry *subscriptionRegistry
 	waiters  popWaiterQueues
+	readers  streamReaders
 	stop     context.CancelFunc
 }
 
@@ -22,7 +24,7 @@ func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Ke
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &keyspaceEventHub{
 		broker: newPubsubBroker(s, app), registry: newSubscriptionRegistry(s.config.SubscriptionLease),
-		waiters: popWaiterQueues{queues: map[blockingPopKey][]*popWaiter{}},
+		waiters: popWaiterQueues{queues: map[blockingKey][]*popWaiter{}},
 		stop:    cancel,
 	}
 	stopListening := k.Listen(h.handleEvent)
@@ -41,11 +43,21 @@ func (h *keyspaceEventHub) handleEvent(e contract.KeyspaceEvent) {
 	case contract.KeyspaceMessage:
 		h.broker.publish(e.Channel, e.Message)
 	case contract.KeyspaceReady:
-		h.waiters.wakeFirstWaiterOfKey(e.DB, e.Key)
+		h.wakeKey(e.DB, e.Key)
 	case contract.KeyspaceGap:
 		h.broker.disconnectAll(closedGap)
-		h.waiters.wakeFirstWaiterOfAllKeys()
+		h.wakeAllKeys()
 	}
+}
+
+func (h *keyspaceEventHub) wakeKey(db int, name string) {
+	h.waiters.wakeFirstWaiterOfKey(db, name)
+	h.readers.wakeReadersOfKey(blockingKey{db, name, keyspace.TypeStream})
+}
+
+func (h *keyspaceEventHub) wakeAllKeys() {
+	h.waiters.wakeFirstWaiterOfAllKeys()
+	h.readers.all.wake()
 }
 
 func (h *keyspaceEventHub) runPeriodicMaintenance(ctx context.Context, timeout time.Duration) {
@@ -67,7 +79,7 @@ func (h *keyspaceEventHub) runPeriodicMaintenance(ctx context.Context, timeout t
 		}
 		if tick%(h.registry.renewInterval()/checkInterval) == 0 {
 			// make blocked clients retry, so that they detect a revoked key or a lost quorum
-			h.waiters.wakeFirstWaiterOfAllKeys()
+			h.wakeAllKeys()
 		}
 		if authorized != nil {
 			attempt, cancel := context.WithTimeout(ctx, timeout)

@@ -74,7 +74,7 @@ func describeCommand(c *keyspace.Command) keyspace.Reply {
 	add("write", c.Flags&keyspace.Write != 0)
 	add("readonly", c.Flags&keyspace.Write == 0 && c.Run != nil)
 	add("blocking", c.Timeout != nil)
-	add("movablekeys", c.Keys.NumKeys > 0)
+	add("movablekeys", c.Keys.NumKeys > 0 || c.Keys.Keyword != "")
 	first, last, step := c.KeyRange()
 	return keyspace.Array(keyspace.Bulk(c.Name), keyspace.Int(c.Arity), properties,
 		keyspace.Int(first), keyspace.Int(last), keyspace.Int(step), empty, empty, empty, empty)

@@ -205,20 +205,20 @@ func TestLogAndIncidents_HaveNoSecrets(t *testing.T) {
 		w.do("CLIENT", name)
 		w.do("CONFIG", "SET", name, name)
 		w.do("JSON." + name)
-		w.do("XADD", name, "v")
+		w.do("XACK", name, "v")
 		w.do("EVAL", "return '"+name+"'", "0")
 	}
 	h.fail(errors.New("it is so"))
 	w.do("GET", name)
 	h.dial().do("AUTH", "shop", "wrong-"+name)
-	h.awaitIncident(session.IncidentUnsupported, "XADD")
+	h.awaitIncident(session.IncidentUnsupported, "XACK")
 	log := h.log.String() + fmt.Sprint(h.incidents())
 	for _, secret := range []string{h.secret.Reveal(), name, name[5:]} {
 		if strings.Contains(strings.ToLower(log), strings.ToLower(secret)) {
 			t.Errorf("the log holds %.8s…:\n%s", secret, log)
 		}
 	}
-	for _, want := range []string{"command=XADD", "command=JSON.*", "key that is not valid"} {
+	for _, want := range []string{"command=XACK", "command=JSON.*", "key that is not valid"} {
 		if strings.Count(log, want) != 1 {
 			t.Errorf("the log has %q %d times, want once:\n%s", want, strings.Count(log, want), log)
 		}

@@ -62,7 +62,7 @@ func (g *sequenceGenerator) sequence() (s sequence) {
 		s = append(s, sequenceStep{0, [][]string{command}})
 	}
 	s = append(s, sequenceStep{0, g.expandAll(
-		"CONFIG SET notify-keyspace-events " + g.Expand("KEA | EA | KA | EAn | Eg$ | Klshz | A")[0])})
+		"CONFIG SET notify-keyspace-events " + g.Expand("KEA | EA | KA | EAn | Eg$ | Klshzt | A")[0])})
 	conn := 0
 	for range 30 {
 		if g.IntN(6) == 0 {
@@ -83,7 +83,9 @@ func (g *sequenceGenerator) step(conn int) sequenceStep {
 		commands = g.expandAll("SELECT db | SELECT 0 | UNWATCH | EXEC | DISCARD")
 	case n == 2:
 		commands = g.expandAll("RPUSH @l1 member", "BLPOP list @l1 0 | BLMOVE @l1 list side side 0")
-	case n < 6:
+	case n == 3:
+		commands = g.expandAll("DEL @t2", "XADD @t2 laterid field", "XREAD BLOCK 0 STREAMS @t1 @t2 readid 0")
+	case n < 7:
 		commands = g.expandAll("WATCH key+")
 	case n < 12:
 		commands = g.expandAll("MULTI")
@@ -120,6 +122,10 @@ func (g *sequenceGenerator) dataCommand(inMulti bool) [][]string {
 	case len(words) == 1:
 	case c.Name == "lset" && len(words) > 2: // see findings/redis-lset-index.sh
 		words[2] = words[2][:min(len(words[2]), 9)]
+	case c.Name == "xadd" && slices.Contains(words, "*"): // after an ID in the future, "*" does not depend on the clock
+		before = [][]string{{"xadd", words[1], "9000000000000-*", "a", "b"}}
+	case c.Name == "xsetid", c.Name == "bitfield" && slices.Contains(words, "FAIL"): // Redis does not tell WATCH
+		after = [][]string{{"rename", words[1], g.Prefix + "aside"}, {"rename", g.Prefix + "aside", words[1]}}
 	case c.Name == "spop":
 		after = [][]string{{"scard", words[1]}, {"del", words[1]}}
 	case (c.Name[0] == 'z' && strings.Contains(c.Name, "lex")) || slices.Contains(words, "BYLEX"):

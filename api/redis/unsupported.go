@@ -20,18 +20,18 @@ func (e unsupportedError) Error() string {
 // TestCommands_CoverRedis keeps the list complete.
 var unsupportedCommands = strings.Fields(`
 	acl arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop
-	arring arscan arseek arset asking bgrewriteaof bgsave bitfield bitfield_ro bitop bitpos client|caching
-	client|getredir client|help client|kill client|pause client|reply client|tracking client|trackinginfo
-	client|unblock client|unpause command|getkeysandflags command|help config|help config|resetstat config|rewrite
-	debug digest dump failover fcall fcall_ro function geoadd geodist geohash geopos georadius georadius_ro
-	georadiusbymember georadiusbymember_ro geosearch geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex
-	hotkeys hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl increx lastsave latency|doctor latency|graph
-	latency|help latency|history latency|reset lcs lolwut memory migrate module|help module|load module|loadex
-	module|unload msetex object pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
-	restore-asking save shutdown slaveof slowlog|help sort sort_ro spublish ssubscribe sunsubscribe
+	arring arscan arseek arset asking bgrewriteaof bgsave bitop bitpos client|caching client|getredir client|help
+	client|kill client|pause client|reply client|tracking client|trackinginfo client|unblock client|unpause
+	command|getkeysandflags command|help config|help config|resetstat config|rewrite debug digest dump failover fcall
+	fcall_ro function geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro
+	geosearch geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat
+	hpexpiretime hpttl hsetex httl increx lastsave latency|doctor latency|graph latency|help latency|history
+	latency|reset lcs lolwut memory|doctor memory|help memory|malloc-stats memory|purge memory|stats migrate module|help
+	module|load module|loadex module|unload msetex object pfadd pfcount pfdebug pfmerge pfselftest psync replconf
+	replicaof restore restore-asking save shutdown slaveof slowlog|help sort sort_ro spublish ssubscribe sunsubscribe
 	swapdb sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
-	waitaof xack xackdel xadd xautoclaim xcfgset xclaim xdel xdelex xgroup xidmprecord xinfo xlen xnack xpending xrange
-	xread xreadgroup xrevrange xsetid xtrim
+	waitaof xack xackdel xautoclaim xcfgset xclaim xdelex xgroup xidmprecord xinfo|consumers xinfo|groups xinfo|help
+	xnack xpending xreadgroup
 `)
 
 // modulePrefixes start the command names of the modules that are distributed with Redis 8.

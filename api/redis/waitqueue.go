@@ -10,18 +10,29 @@ import (
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
-type blockingPopKey struct {
+type blockingKey struct {
 	db        int
 	name      string
 	valueType keyspace.Type
 }
 
-// popWaiter is a client in a blocking pop.
-type popWaiter struct {
+// waiter is a client in a blocking command.
+type waiter struct {
 	transport *transport
-	keys      []blockingPopKey
+	keys      []blockingKey
 	deadline  time.Time   // zero = none
 	signaled  atomic.Bool // a key may have changed since the last attempt began
+}
+
+func (w *waiter) signal() {
+	if !w.signaled.Swap(true) {
+		w.transport.interruptRead()
+	}
+}
+
+// popWaiter is a client in a blocking pop.
+type popWaiter struct {
+	*waiter
 
 	// Guarded by popWaiterQueues.mu.
 	parked bool          // an attempt has found nothing
@@ -32,7 +43,7 @@ type popWaiter struct {
 // that leaves signals the next.
 type popWaiterQueues struct {
 	mu     sync.Mutex
-	queues map[blockingPopKey][]*popWaiter
+	queues map[blockingKey][]*popWaiter
 }
 
 func (q *popWaiterQueues) addWaiter(w *popWaiter) {
@@ -49,7 +60,7 @@ func (q *popWaiterQueues) addWaiter(w *popWaiter) {
 func (q *popWaiterQueues) isBehindBlockedWaiter(w *popWaiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return slices.ContainsFunc(w.keys, func(key blockingPopKey) bool { return q.queues[key][0].parked })
+	return slices.ContainsFunc(w.keys, func(key blockingKey) bool { return q.queues[key][0].parked })
 }
 
 // waitForEarlierWaiters delays a new client's pop while clients that blocked earlier on the same keys retry theirs.
@@ -66,7 +77,7 @@ func (q *popWaiterQueues) waitForEarlierWaiters(ctx context.Context, w *popWaite
 	}
 }
 
-func (q *popWaiterQueues) firstWaiterRetryChan(key blockingPopKey) <-chan struct{} {
+func (q *popWaiterQueues) firstWaiterRetryChan(key blockingKey) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.queues[key][0].retry
@@ -107,16 +118,14 @@ func (w *popWaiter) wakeToRetryPop() {
 	if w.parked && w.retry == nil {
 		w.retry = make(chan struct{})
 	}
-	if !w.signaled.Swap(true) {
-		w.transport.interruptRead()
-	}
+	w.signal()
 }
 
 func (q *popWaiterQueues) wakeFirstWaiterOfKey(db int, name string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, valueType := range keyspace.Types() {
-		if queue := q.queues[blockingPopKey{db, name, valueType}]; len(queue) > 0 {
+		if queue := q.queues[blockingKey{db, name, valueType}]; len(queue) > 0 {
 			queue[0].wakeToRetryPop()
 		}
 	}

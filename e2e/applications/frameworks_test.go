@@ -143,7 +143,7 @@ type incident struct {
 // at each node and waits for those.
 func (a *application) incidents(t *testing.T, urls []string) (others []incident) {
 	t.Helper()
-	marker := incident{Kind: "unsupported_command", Detail: "XLEN", Count: len(urls)}
+	marker := incident{Kind: "unsupported_command", Detail: "LOLWUT", Count: len(urls)}
 	for _, url := range urls {
 		options, err := goredis.ParseURL(url)
 		if err != nil {
@@ -151,10 +151,10 @@ func (a *application) incidents(t *testing.T, urls []string) (others []incident)
 		}
 		options.Protocol = 2 // no optional commands in the handshake
 		redis := goredis.NewClient(options)
-		err = redis.XLen(t.Context(), "marker").Err()
+		err = redis.Do(t.Context(), "lolwut").Err()
 		redis.Close()
 		if err == nil {
-			t.Fatal("XLEN is supported: choose another marker")
+			t.Fatal("LOLWUT is supported: choose another marker")
 		}
 	}
 	testutil.Eventually(t, "the expected state", func() error {

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -32,7 +33,7 @@ const (
 	// DefaultApplicationValueBytes bounds a string, an element of a collection, and the whole value of a session, unless
 	// limits.application_value says otherwise. MaxApplicationValueBytes is the highest value of that setting.
 	DefaultApplicationValueBytes = 4 << 20
-	MaxApplicationValueBytes     = 4 << 20
+	MaxApplicationValueBytes     = keyspace.MaxElementBytes
 	// TombstoneLifetime is how long after a logout a stale write of the session is suppressed.
 	TombstoneLifetime = 10 * time.Minute
 	// MaxTombstones bounds the tombstones of the cluster. At the limit, the application that has the most loses one.

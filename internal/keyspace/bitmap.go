@@ -5,16 +5,22 @@ import "math/bits"
 func bitmapCommands() []Command {
 	return []Command{
 		{Name: "bitcount", Arity: -2, Keys: oneKey, Run: bitcount},
+		{Name: "bitfield", Arity: -2, Flags: Write, Keys: oneKey, Run: bindFirstArgument(bitfield, Write)},
+		{Name: "bitfield_ro", Arity: -2, Keys: oneKey, Run: bindFirstArgument(bitfield, 0)},
 		{Name: "getbit", Arity: 3, Keys: oneKey, Run: getbit},
 		{Name: "setbit", Arity: 4, Flags: Write, Keys: oneKey, Run: setbit},
 	}
 }
 
+const errBitOffset Error = "ERR bit offset is not an integer or out of range"
+
+func isBitOffset(offset int64) bool { return offset >= 0 && offset/8 < maxStringBytes }
+
 // parseBitOffset returns the index of the byte and the mask of the bit. Bit 0 is the most significant.
 func parseBitOffset(arg string) (index int, mask byte, err error) {
 	offset, err := ParseInt(arg)
-	if err != nil || offset < 0 || offset/8 >= maxStringBytes {
-		return 0, 0, Error("ERR bit offset is not an integer or out of range")
+	if err != nil || !isBitOffset(offset) {
+		return 0, 0, errBitOffset
 	}
 	return int(offset / 8), 0x80 >> (offset % 8), nil
 }

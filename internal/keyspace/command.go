@@ -23,6 +23,9 @@ type Command struct {
 	Arity int    // as in Redis: the number of arguments including the name; -n means at least n
 	Flags Flags
 	Keys  KeySpec
+	// Subcommands has the arity of each subcommand that Redis knows, if the first argument is one. Run rejects those
+	// that are out of scope.
+	Subcommands map[string]int
 
 	// Run executes the command. If it returns an error, it has written nothing and the reply is meaningless. The error is
 	// an [Error] or comes from the Tx.
@@ -31,7 +34,8 @@ type Command struct {
 	// suppress only such writes. Nil means false.
 	Unconditional func(args []string) bool
 	// Timeout is set for blocking commands and returns how long the client wants to wait; 0 means forever. Run never
-	// blocks: it returns a null reply, as Redis does inside MULTI, and the caller waits and retries.
+	// blocks: it returns a null reply, as Redis does inside MULTI, and the caller waits and retries. After an error,
+	// the arguments are invalid or do not ask to wait, and the first reply of Run is final.
 	Timeout func(args []string) (time.Duration, error)
 	// Awaits is the type whose write to one of the keys ends the wait of a blocking command.
 	Awaits Type
@@ -41,18 +45,22 @@ type Command struct {
 type KeySpec struct {
 	First, Last, Step int // a fixed range; First = 0 means none
 	NumKeys           int // the position of a number that is followed by as many keys; 0 means none
+	// Keyword, in lower case, precedes keys that are followed by one further argument for each; "" means none.
+	Keyword string
 }
 
 var (
 	oneKey  = KeySpec{First: 1, Last: 1, Step: 1}
 	twoKeys = KeySpec{First: 1, Last: 2, Step: 1}
 	allKeys = KeySpec{First: 1, Last: -1, Step: 1}
+
+	keyAfterSubcommand = KeySpec{First: 2, Last: 2, Step: 1}
 )
 
 var commandTable = indexByName(
 	serverCommands(), genericCommands(), expiryCommands(), stringCommands(), counterCommands(), bitmapCommands(),
 	hashCommands(), listCommands(), popCommands(), setCommands(), sortedSetCommands(), rangeCommands(),
-	setAlgebraCommands(), pubsubCommands(),
+	setAlgebraCommands(), streamCommands(), pubsubCommands(),
 )
 
 func indexByName(groups ...[]Command) map[string]*Command {
@@ -96,13 +104,26 @@ func Commands() []*Command {
 
 // CheckArity returns Redis's [Error] if the number of arguments contradicts Arity, or a subcommand is unknown.
 func (c *Command) CheckArity(args []string) error {
-	if c.Name == "pubsub" && len(args) > 0 {
-		return checkPubSubArity(args)
+	if !hasArity(args, c.Arity) {
+		return arityError(c.Name)
 	}
-	if n := len(args) + 1; n == c.Arity || (c.Arity < 0 && n >= -c.Arity) {
+	if c.Subcommands == nil {
 		return nil
 	}
-	return arityError(c.Name)
+	subcommand := normalizeKeyword(args[0])
+	arity, exists := c.Subcommands[subcommand]
+	switch {
+	case !exists:
+		return UnknownSubcommandError(c.Name, args[0])
+	case !hasArity(args, arity):
+		return arityError(c.Name + "|" + subcommand)
+	}
+	return nil
+}
+
+func hasArity(args []string, arity int) bool {
+	n := len(args) + 1
+	return n == arity || (arity < 0 && n >= -arity)
 }
 
 // KeyIndexes returns the ascending positions in args of all keys that Run may access by name. Args may be malformed.
@@ -121,6 +142,13 @@ func (c *Command) KeyIndexes(args []string) []int {
 				indexes = append(indexes, start+int(i))
 			}
 		}
+	}
+	if c.Keys.Keyword == "" {
+		return indexes
+	}
+	start := 1 + slices.IndexFunc(args, func(arg string) bool { return normalizeKeyword(arg) == c.Keys.Keyword })
+	for i := 0; start > 0 && i < (len(args)-start)/2; i++ {
+		indexes = append(indexes, start+i)
 	}
 	return indexes
 }
@@ -153,6 +181,17 @@ func arityError(name string) error {
 	return Error("ERR wrong number of arguments for '" + name + "' command")
 }
 
-func unsupportedOptionError(name string) error {
-	return Error(CodeUnsupported + " option '" + strings.ToUpper(name) + "' is not supported")
+// unsupportedError rejects an option or subcommand of Redis that is out of scope.
+func unsupportedError(command, option string) error {
+	return Error(CodeUnsupported + " " + strings.ToUpper(command+" "+option) + " is not supported by Hydrastore")
+}
+
+// UnknownSubcommandError returns the [Error] of Redis for a subcommand that does not exist.
+func UnknownSubcommandError(command, subcommand string) error {
+	return Error("ERR unknown subcommand '" + Excerpt(subcommand) + "'. Try " + strings.ToUpper(command) + " HELP.")
+}
+
+// Excerpt returns a client's word for an error reply to that client: on one line and at most 128 bytes, as in Redis.
+func Excerpt(word string) string {
+	return strings.NewReplacer("\r", " ", "\n", " ").Replace(word[:min(len(word), 128)])
 }

@@ -42,6 +42,7 @@ func TestCommand_KeyIndexes(t *testing.T) {
 	for line, want := range map[string][]int{
 		"PING a": nil, "GET": nil, "SET k v": {0}, "MSET a 1 b 2": {0, 2}, "BLPOP a b 0": {0, 1},
 		"ZUNIONSTORE d 2 a b WEIGHTS 1 2": {0, 2, 3}, "BLMPOP 0 1 a LEFT": {2}, "ZUNION 3 a": nil, "ZUNION -1 a": nil,
+		"XREAD COUNT 1 STREAMS streams b 0 0": {3, 4}, "XREAD COUNT 1": nil, "MEMORY USAGE a": {1}, "MEMORY STATS": nil,
 	} {
 		words := strings.Fields(line)
 		if got := keyspace.Lookup(words[0]).KeyIndexes(words[1:]); !slices.Equal(got, want) {
@@ -68,7 +69,7 @@ func TestCommand_Timeout(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]time.Duration{
 		"BLPOP a b 0": 0, "BZPOPMIN a 0.0001": time.Millisecond, "BLMPOP 1.5 1 a LEFT": 1500 * time.Millisecond,
-		"BLMOVE a b LEFT LEFT 1e15": 100 * 365 * 24 * time.Hour,
+		"BLMOVE a b LEFT LEFT 1e15": 100 * 365 * 24 * time.Hour, "XREAD BLOCK 20 STREAMS a $": 20 * time.Millisecond,
 	} {
 		words := strings.Fields(line)
 		if got, err := keyspace.Lookup(words[0]).Timeout(words[1:]); got != want || err != nil {
@@ -89,9 +90,14 @@ func TestCommands_RepliesWithoutReference(t *testing.T) {
 		{"SET k v PX 1499", "OK"}, {"TTL k", "1"}, {"PEXPIRE k 1500", "1"}, {"TTL k", "2"},
 		{"EXPIRE k 7", "1"}, {"PTTL k", "7000"}, {"PEXPIRETIME k", "1700000007123"},
 		{"PEXPIREAT k 9223372036854775807", "1"}, {"EXPIRETIME k", "9223372036854776"},
-		{"SET k w IFDEQ 00", "-UNSUPPORTED option 'IFDEQ' is not supported"},
+		{"SET k w IFDEQ 00", "-UNSUPPORTED SET IFDEQ is not supported by Hydrastore"},
 		{"SET k w NX IFEQ v", "-ERR syntax error"},
 		{"DELIFEQ k w", "0"}, {"DELIFEQ k v", "1"}, {"EXISTS k", "0"},
+		{"XADD t * a b", `"1700000000123-0"`}, {"XADD t * a b", `"1700000000123-1"`},
+		{"XINFO STREAM t FULL COUNT 1", `map["length" 2 "last-generated-id" "1700000000123-1" ` +
+			`"max-deleted-entry-id" "0-0" "entries-added" 2 "recorded-first-entry-id" "1700000000123-0" ` +
+			`"entries" [["1700000000123-0" ["a" "b"]]] "groups" []]`},
+		{"SET text value", "OK"}, {"MEMORY USAGE text SAMPLES 0", "36"},
 	} {
 		if got := keyspacetest.Format(s.run(strings.Fields(step[0])...)); got != step[1] {
 			t.Errorf("%s: got %s, want %s", step[0], got, step[1])
@@ -103,7 +109,9 @@ func TestCommands_ChargeForUnboundedWork(t *testing.T) {
 	t.Parallel()
 	s := newStore()
 	for i := range 1000 {
-		for _, format := range []string{"HSET h %d v", "SADD s %d", "ZADD z 1 %d", "RPUSH l %d", "APPEND a %020d"} {
+		for _, format := range []string{
+			"HSET h %d v", "SADD s %d", "ZADD z 1 %d", "RPUSH l %d", "APPEND a %020d", "XADD t 1-%d a b",
+		} {
 			s.must(t, fmt.Sprintf(format, i))
 		}
 	}
@@ -112,7 +120,8 @@ func TestCommands_ChargeForUnboundedWork(t *testing.T) {
 		"APPEND a x", "SETRANGE x 20000 x", "SETBIT x 200000 1", "BITCOUNT a", "HGETALL h", "HSCAN h 0 COUNT 900 MATCH x",
 		"HRANDFIELD h -2000", "SMEMBERS s", "SPOP s 900", "SUNIONSTORE x s", "SDIFF s s", "ZINTERCARD 2 z s",
 		"ZRANGESTORE x z 0 -1", "ZREMRANGEBYRANK z 0 500", "LRANGE l 0 -1", "LPOP l 900",
-		"LREM l 0 " + strings.Repeat("x", 64),
+		"LREM l 0 " + strings.Repeat("x", 64), "BITFIELD a SET u8 0 1", "BITFIELD x SET u8 200000 1",
+		"XRANGE t - +", "XREAD STREAMS t 0", "XINFO STREAM t FULL COUNT 0", "XDEL t" + strings.Repeat(" 1-5", 50),
 	} {
 		if got := s.run(strings.Fields(line)...); got.Str != errBudget.Error() || s.writes > 0 {
 			t.Errorf("%s: got %.60s and %d writes, want %v", line, keyspacetest.Format(got), s.writes, errBudget)
@@ -121,6 +130,7 @@ func TestCommands_ChargeForUnboundedWork(t *testing.T) {
 	s.budget = 30_000
 	for _, line := range []string{
 		"ZCOUNT z 1 1", "ZRANGEBYSCORE z 1 1 LIMIT 900 5", "LTRIM l 1 -1", "LTRIM l 0 600", "ZREMRANGEBYSCORE z 1 1",
+		"XRANGE t 1-500 + COUNT 5", "XADD t MAXLEN 600 * a b", "XTRIM t MINID 1-990",
 	} {
 		s.must(t, line)
 	}

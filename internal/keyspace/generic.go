@@ -1,6 +1,10 @@
 package keyspace
 
-import "math"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
 const (
 	errNoSuchKey Error = "ERR no such key"
@@ -13,6 +17,9 @@ func genericCommands() []Command {
 		{Name: "del", Arity: -2, Flags: Write, Keys: allKeys, Run: del},
 		{Name: "exists", Arity: -2, Keys: allKeys, Run: exists},
 		{Name: "keys", Arity: 2, Run: matchingKeys},
+		{Name: "memory", Arity: -2, Keys: keyAfterSubcommand, Run: memoryUsage, Subcommands: map[string]int{
+			"usage": -3, "doctor": 2, "help": 2, "malloc-stats": 2, "purge": 2, "stats": 2,
+		}},
 		{Name: "move", Arity: 3, Flags: Write, Keys: oneKey, Run: move},
 		{Name: "randomkey", Arity: 1, Flags: Random, Run: randomkey},
 		{Name: "rename", Arity: 3, Flags: Write, Keys: twoKeys, Run: rename},
@@ -55,6 +62,26 @@ func keyType(tx Tx, args []string) (Reply, error) {
 		return Status(v.Type().String()), nil
 	}
 	return Status(TypeNone.String()), nil
+}
+
+// memoryUsage replies with the length of the name plus [Value.Size]. That covers all elements, so SAMPLES
+// has no effect.
+func memoryUsage(tx Tx, args []string) (Reply, error) {
+	if subcommand := normalizeKeyword(args[0]); subcommand != "usage" {
+		return Reply{}, unsupportedError("memory", subcommand)
+	}
+	for option := range slices.Chunk(args[2:], 2) {
+		if len(option) == 1 || normalizeKeyword(option[0]) != "samples" {
+			return Reply{}, ErrSyntax
+		}
+		if samples, err := ParseInt(option[1]); err != nil || samples < 0 {
+			return Reply{}, cmp.Or[error](err, ErrSyntax)
+		}
+	}
+	if v := tx.Get(args[1]).Value; v != nil {
+		return Int(len(args[1]) + v.Size()), nil
+	}
+	return Reply{}, nil
 }
 
 func rename(tx Tx, args []string) (Reply, error) {

@@ -55,16 +55,22 @@ func popCommands() []Command {
 	}
 }
 
-const errNumKeys Error = "ERR numkeys should be greater than 0"
+const (
+	errNumKeys         Error = "ERR numkeys should be greater than 0"
+	errTimeoutRange    Error = "ERR timeout is out of range"
+	errNegativeTimeout Error = "ERR timeout is negative"
+)
+
+// maxTimeoutMillis is a century. Longer timeouts are shortened to it, so that deadlines do not overflow.
+const maxTimeoutMillis = 100 * 365 * 24 * 3600 * 1000
 
 func parseLeadingTimeout(args []string) (time.Duration, error) { return parseTimeout(args[0]) }
 func parseTrailingTimeout(args []string) (time.Duration, error) {
 	return parseTimeout(args[len(args)-1])
 }
 
-// parseTimeout rounds seconds up to milliseconds, and limits them to a century so that deadlines do not overflow.
+// parseTimeout rounds seconds up to milliseconds.
 func parseTimeout(arg string) (time.Duration, error) {
-	const centuryMillis = 100 * 365 * 24 * 3600 * 1000
 	seconds, err := parseLongDouble(arg)
 	if err != nil {
 		return 0, Error("ERR timeout is not a float or out of range")
@@ -72,11 +78,11 @@ func parseTimeout(arg string) (time.Duration, error) {
 	millis, _ := seconds.Mul(seconds, big.NewFloat(1000)).Float64()
 	switch millis = math.Ceil(millis); {
 	case millis >= math.MaxInt64:
-		return 0, Error("ERR timeout is out of range")
+		return 0, errTimeoutRange
 	case millis < 0:
-		return 0, Error("ERR timeout is negative")
+		return 0, errNegativeTimeout
 	}
-	return time.Duration(min(millis, centuryMillis)) * time.Millisecond, nil
+	return time.Duration(min(millis, maxTimeoutMillis)) * time.Millisecond, nil
 }
 
 // checkTimeout validates the timeout of a blocking command.

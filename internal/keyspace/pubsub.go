@@ -3,7 +3,6 @@ package keyspace
 import (
 	"cmp"
 	"slices"
-	"strings"
 )
 
 // Keys in SystemDatabase that count the subscriptions of the whole cluster. Each server maintains two hashes from a
@@ -17,7 +16,9 @@ const (
 func pubsubCommands() []Command {
 	return []Command{
 		{Name: "publish", Arity: 3, Flags: Write, Run: publish},
-		{Name: "pubsub", Arity: -2, Run: pubsub},
+		{Name: "pubsub", Arity: -2, Run: pubsub, Subcommands: map[string]int{
+			"channels": -2, "numsub": -2, "numpat": 2, "shardchannels": -2, "shardnumsub": -2, "help": -2,
+		}},
 	}
 }
 
@@ -115,7 +116,7 @@ func pubsub(tx Tx, args []string) (Reply, error) {
 		names, err := loadSubscriberCounts(tx, PubSubPatterns).names(tx)
 		return Int(len(names)), err
 	default:
-		return Reply{}, unsupportedOptionError(name)
+		return Reply{}, unsupportedError("pubsub", name)
 	}
 }
 
@@ -152,21 +153,4 @@ func pubsubNumsub(tx Tx, channels []string) (Reply, error) {
 		elems = append(elems, Bulk(name), Int(n))
 	}
 	return Array(elems...), nil
-}
-
-// checkPubSubArity returns the errors that Redis reports before it queues the command in a transaction.
-func checkPubSubArity(args []string) error {
-	switch name := normalizeKeyword(args[0]); {
-	case name == "numpat" && len(args) > 1:
-		return arityError("pubsub|numpat")
-	case slices.Contains([]string{"channels", "numsub", "numpat", "shardchannels", "shardnumsub", "help"}, name):
-		return nil
-	}
-	return UnknownSubcommandError("pubsub", args[0])
-}
-
-// UnknownSubcommandError returns the [Error] of Redis for a subcommand that does not exist.
-func UnknownSubcommandError(command, subcommand string) error {
-	subcommand = strings.NewReplacer("\r", " ", "\n", " ").Replace(subcommand[:min(len(subcommand), 128)])
-	return Error("ERR unknown subcommand '" + subcommand + "'. Try " + strings.ToUpper(command) + " HELP.")
 }

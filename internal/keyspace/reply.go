@@ -6,7 +6,7 @@ type Kind uint8
 // The kinds of replies.
 const (
 	KindNull      Kind = iota // RESP2: null bulk string
-	KindNullArray             // RESP2: null array
+	KindNullArray             // Elems are for the server alone; see ResolveLastIDs. RESP2: null array
 	KindStatus                // Str
 	KindError                 // Str, which starts with a code such as ERR
 	KindInt                   // Int
@@ -20,6 +20,7 @@ const (
 	KindMap                   // Elems alternate between key and value. RESP2: flat array
 	KindPairs                 // Elems alternate as in a map. RESP3: array of two-element arrays. RESP2: flat array
 	KindPush                  // Elems. RESP2: array
+	KindPairMap               // Elems alternate as in a map. RESP3: map. RESP2: array of two-element arrays
 )
 
 // Reply is the result of a command, independent of the protocol version. The zero Reply is null.

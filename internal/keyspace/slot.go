@@ -40,7 +40,7 @@ func (s keyWithValue[V]) storeValue(v Value, event string) {
 	s.tx.Notify(v.Type().notifyClass(), event, s.key)
 }
 
-// collection is a Value of any type but string.
+// collection is a Value of any type but string and stream. It is deleted with its last element.
 type collection interface {
 	Value
 	Len() int

@@ -5,7 +5,7 @@ type indexSpan struct{ start, end int }
 
 func (s indexSpan) len() int { return s.end - s.start }
 
-// headOrTail is an end of a list or sorted set.
+// headOrTail is an end of a list, sorted set or stream.
 type headOrTail bool
 
 const (

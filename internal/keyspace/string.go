@@ -121,7 +121,7 @@ func (o stringOptions) expireAt(tx Tx, command string) (int64, error) {
 }
 
 // conditionHolds evaluates the condition.
-func (o stringOptions) conditionHolds(tx Tx, key string) (bool, error) {
+func (o stringOptions) conditionHolds(tx Tx, command, key string) (bool, error) {
 	if o.existence != "" && hasKey(tx, key) != (o.existence == "xx") {
 		return false, nil
 	}
@@ -132,7 +132,7 @@ func (o stringOptions) conditionHolds(tx Tx, key string) (bool, error) {
 		s, err := loadKey[String](tx, key)
 		return (s.exists && string(s.value) == o.operand) == (o.condition == "ifeq"), err
 	}
-	return false, unsupportedOptionError(o.condition)
+	return false, unsupportedError(command, o.condition)
 }
 
 func isUnconditionalSet(args []string) bool {
@@ -156,7 +156,7 @@ func setString(tx Tx, args []string) (Reply, error) {
 			return Reply{}, err
 		}
 	}
-	if allowed, err := o.conditionHolds(tx, key); err != nil || !allowed {
+	if allowed, err := o.conditionHolds(tx, "set", key); err != nil || !allowed {
 		return old, err
 	}
 	if o.expiry == "keepttl" {
@@ -240,7 +240,7 @@ func delex(tx Tx, args []string) (Reply, error) {
 	case !slices.Contains([]string{"ifeq", "ifne", "ifdeq", "ifdne"}, o.condition):
 		return Reply{}, Error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
 	}
-	allowed, err := o.conditionHolds(tx, args[0])
+	allowed, err := o.conditionHolds(tx, "delex", args[0])
 	return boolAsIntReply(allowed && deleteKey(tx, args[0])), err
 }
 
@@ -285,12 +285,21 @@ func overwriteStringAt(s keyWithValue[String], data string, offset int64, event 
 		return Reply{}, Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 	}
 	size := max(len(s.value), int(offset)+len(data))
-	if err := cmp.Or(s.tx.Reserve(size), s.tx.Charge(2*CopyCost(size))); err != nil {
+	buffer, err := editableCopy(s, size)
+	if err != nil {
 		return Reply{}, err
 	}
-	buffer := make([]byte, size)
-	copy(buffer, s.value)
 	copy(buffer[offset:], data)
 	s.storeValue(String(buffer), event)
 	return Int(size), nil
+}
+
+// editableCopy returns the string, padded with zeros to size. It also charges for converting that back to a string.
+func editableCopy(s keyWithValue[String], size int) ([]byte, error) {
+	if err := cmp.Or(s.tx.Reserve(size), s.tx.Charge(2*CopyCost(size))); err != nil {
+		return nil, err
+	}
+	buffer := make([]byte, size)
+	copy(buffer, s.value)
+	return buffer, nil
 }

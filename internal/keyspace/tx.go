@@ -33,8 +33,8 @@ type Tx interface {
 
 	// Get returns the content of a key; the zero Entry if the key is missing or has expired.
 	Get(key string) Entry
-	// Put replaces the content of a key; the zero Entry deletes it. A collection is never empty. Every Put invalidates
-	// WATCH, so a command calls it only where Redis counts the key as modified.
+	// Put replaces the content of a key; the zero Entry deletes it. Only a string or stream may be empty. Every Put
+	// invalidates WATCH, so a command calls it only where Redis counts the key as modified.
 	Put(key string, e Entry)
 	// Rename moves an existing key to another name, which it overwrites. A session keeps its identity.
 	Rename(from, to string)
@@ -72,6 +72,7 @@ const (
 	ClassSet       NotifyClass = 's'
 	ClassHash      NotifyClass = 'h'
 	ClassSortedSet NotifyClass = 'z'
+	ClassStream    NotifyClass = 't'
 	ClassExpired   NotifyClass = 'x'
 	ClassEvicted   NotifyClass = 'e'
 	ClassNew       NotifyClass = 'n'

@@ -13,6 +13,7 @@ const (
 	TypeList
 	TypeSet
 	TypeSortedSet
+	TypeStream
 
 	// TypeUnknown stands for a type of Redis that this package lacks. No value has it, and it is never stored.
 	TypeUnknown Type = math.MaxUint8
@@ -39,6 +40,7 @@ var typeTable = [...]typeRow{
 		name: "zset", class: ClassSortedSet, paired: true, blocking: true, buildCost: 1000,
 		appendElements: appendToSortedSet,
 	},
+	TypeStream: {name: "stream", class: ClassStream, blocking: true, buildCost: 200, appendElements: appendToStream},
 }
 
 func (t Type) row() typeRow {

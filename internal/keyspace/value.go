@@ -14,12 +14,20 @@ type Value interface {
 	// Size estimates the bytes of heap that the value occupies. It takes constant time and depends on the content alone.
 	Size() int
 	// Elements serializes the value for [AppendElements]: a string itself, the elements of a list or set, the alternating
-	// fields and values of a hash, or the alternating members and scores of a sorted set.
+	// fields and values of a hash, the alternating members and scores of a sorted set, or the [StreamHeader] and the
+	// entries of a stream.
 	Elements() iter.Seq[string]
 }
 
+// MaxElementBytes is the length of the longest element that a snapshot can hold. The Tx limits arguments and strings;
+// XADD, which joins several arguments into one element, checks it itself.
+const MaxElementBytes = 4 << 20
+
 // ElementCount returns the length of [Value.Elements] in constant time, and 0 for nil.
 func ElementCount(v Value) int {
+	if s, isStream := v.(stream); isStream {
+		return 1 + s.entries.len()
+	}
 	c, isCollection := v.(collection)
 	switch {
 	case v == nil:
@@ -39,8 +47,8 @@ var (
 
 // AppendElements is the inverse of [Value.Elements]: no command can distinguish its result from the original. The
 // caller starts with a nil Value and passes consecutive chunks, all but the last of even length. The elements are
-// copied. They may be untrusted: AppendElements rejects an unknown type, an empty value, incomplete pairs, duplicates
-// and invalid scores.
+// copied. They may be untrusted: AppendElements rejects an unknown type, an empty value, incomplete pairs, duplicates,
+// invalid scores, and stream entries that are malformed or out of order.
 func AppendElements(v Value, t Type, elements []string) (Value, error) {
 	v, err := appendElements(v, t, elements)
 	if err != nil {
@@ -116,6 +124,7 @@ const (
 	treeOverhead         = 80
 	listOverhead         = 64
 	listElementOverhead  = 21
+	streamOverhead       = 48
 	setMemberOverhead    = 29
 	hashFieldOverhead    = 46
 	scoredMemberOverhead = 66

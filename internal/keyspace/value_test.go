@@ -42,6 +42,7 @@ var collections = []struct{ add, remove, scan string }{
 	{"SADD k %v", "SREM k %v", "SSCAN"},
 	{"ZADD k 0.5 %v", "ZREM k %v", "ZSCAN"},
 	{"RPUSH k %v", "LREM k 1 %v", ""},
+	{"XADD k 1-%v field value", "XDEL k 1-%v", ""},
 }
 
 func TestExtend_RejectsInvalidInput(t *testing.T) {
@@ -73,7 +74,9 @@ func heapBytes() int {
 // The arguments are substrings of a longer line, so a value that failed to copy them would exceed its estimate.
 func TestValue_SizeEstimatesHeap(t *testing.T) {
 	padding := strings.Repeat(" ", 200)
-	for _, add := range []string{"SET k %v", "HSET k %v value", "SADD k %v", "ZADD k 1 %v", "RPUSH k %v"} {
+	for _, add := range []string{
+		"SET k %v", "HSET k %v value", "SADD k %v", "ZADD k 1 %v", "RPUSH k %v", "XADD k * field %v",
+	} {
 		for _, c := range []struct{ elements, bytes int }{{1, 8}, {1, 1100}, {5, 20}, {100, 36}, {10000, 8}, {10000, 300}} {
 			if add == "SET k %v" && c.elements > 1 {
 				continue

@@ -34,7 +34,7 @@ const (
 	visitCost      Work = 40   // handle an element during an iteration
 	listSearchCost Work = 16   // compare an element of a list
 	readCost       Work = 150  // copy an element into a reply
-	formatCost     Work = 300  // format a score
+	formatCost     Work = 300  // format a score or a stream ID
 	filterCost     Work = 22   // copy or drop an entry while a whole dict is rebuilt
 	insertCost     Work = 250  // allocate an element and give it a place in a leaf
 	leafCost       Work = 1500 // copy a leaf, and its share of the inner nodes
@@ -44,10 +44,11 @@ const (
 	sortLevelCost  Work = 25   // one comparison of a sort
 	mapCost        Work = 250  // add a name to a Go map
 	parseIntCost   Work = 35
-	matchStepCost  Work = 5 // advance by one byte of a pattern
-	nameByteCost   Work = 2 // hash a byte of a name, and compare it during a search
-	bitCountCost   Work = 1 // of a byte
-	linearStepCost Work = 6 // pass an entry of a small dict
+	matchStepCost  Work = 5   // advance by one byte of a pattern
+	nameByteCost   Work = 2   // hash a byte of a name, and compare it during a search
+	bitCountCost   Work = 1   // of a byte
+	bitFieldCost   Work = 300 // read and write a field of 64 bits
+	linearStepCost Work = 6   // pass an entry of a small dict
 )
 
 // CopyCost returns the cost of allocating and copying bytes once.

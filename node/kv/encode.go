@@ -68,7 +68,7 @@ func (e *commandEncoder) encodeTransaction(t contract.Transaction) (*fsmpb.Trans
 func (e *commandEncoder) encodeOperation(c contract.Command) (*fsmpb.Operation, error) {
 	command := keyspace.Lookup(c.Name)
 	if command == nil {
-		return nil, keyspace.Error(keyspace.CodeUnsupported + " unknown command")
+		return nil, keyspace.Error(keyspace.CodeUnsupported + " unknown command '" + keyspace.Excerpt(c.Name) + "'")
 	}
 	op := &fsmpb.Operation{Db: uint32(c.DB), Name: command.Name, Args: make([][]byte, len(c.Args))}
 	limit := e.service.config.ApplicationValueBytes

@@ -37,7 +37,8 @@ func takesData(op *fsmpb.Operation) bool {
 
 func removesData(op *fsmpb.Operation) bool {
 	switch op.Name {
-	case "del", "unlink", "hdel", "lrem", "ltrim", "srem", "zrem", "zremrangebyscore", "zremrangebyrank", "zremrangebylex":
+	case "del", "unlink", "hdel", "lrem", "ltrim", "srem", "zrem", "zremrangebyscore", "zremrangebyrank", "zremrangebylex",
+		"xdel", "xtrim":
 		return true
 	}
 	return false

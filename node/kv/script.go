@@ -168,7 +168,8 @@ func (h *scriptHost) redisCall(words []string) keyspace.Reply {
 		return h.selectDatabase(args[0])
 	case command == nil:
 		h.Report(session.IncidentUnsupported, redactCommandName(words[0])+" (in a script)")
-		return errorReply(keyspace.CodeUnsupported + " Unknown Redis command called from script, or not allowed from script")
+		return errorReply(keyspace.CodeUnsupported + " Unknown Redis command called from script: " +
+			"Hydrastore does not support '" + keyspace.Excerpt(words[0]) + "', or not in scripts")
 	case command.CheckArity(args) != nil:
 		if len(args) > 0 && errors.Is(command.CheckArity(args), keyspace.UnknownSubcommandError(command.Name, args[0])) {
 			return errorReply("ERR Unknown Redis command called from script")

@@ -78,7 +78,8 @@ func (r *scriptExecution) scriptCommand(name string, args []string) keyspace.Rep
 		return wrongArityReply("script|" + name)
 	}
 	r.Report(session.IncidentUnsupported, "script|"+redactCommandName(name))
-	return errorReply(keyspace.CodeUnsupported + " SCRIPT supports only LOAD, EXISTS and FLUSH")
+	return errorReply(keyspace.CodeUnsupported + " SCRIPT supports only LOAD, EXISTS and FLUSH, not '" +
+		keyspace.Excerpt(name) + "'")
 }
 
 // maxCompiledBytes bounds a node's cache of compiled scripts.

@@ -95,6 +95,8 @@ func (w *Writer) writeRESP2(r keyspace.Reply) {
 		w.writeBulk("$", r.Str)
 	case keyspace.KindVerbatim:
 		w.writeBulk("$", r.Str[len("txt:"):])
+	case keyspace.KindPairMap:
+		w.writePairs(r.Elems)
 	default:
 		w.writeAggregate("*", len(r.Elems), r.Elems)
 	}
@@ -116,14 +118,19 @@ func (w *Writer) writeRESP3(r keyspace.Reply) {
 		w.writeAggregate("~", len(r.Elems), r.Elems)
 	case keyspace.KindPush:
 		w.writeAggregate(">", len(r.Elems), r.Elems)
-	case keyspace.KindMap:
+	case keyspace.KindMap, keyspace.KindPairMap:
 		w.writeAggregate("%", len(r.Elems)/2, r.Elems)
 	case keyspace.KindPairs:
-		w.writeInt("*", int64(len(r.Elems)/2))
-		for pair := range slices.Chunk(r.Elems, 2) {
-			w.writeAggregate("*", len(pair), pair)
-		}
+		w.writePairs(r.Elems)
 	default:
 		w.writeRESP2(r)
+	}
+}
+
+// writePairs writes an array of two-element arrays.
+func (w *Writer) writePairs(elems []keyspace.Reply) {
+	w.writeInt("*", int64(len(elems)/2))
+	for pair := range slices.Chunk(elems, 2) {
+		w.writeAggregate("*", len(pair), pair)
 	}
 }

@@ -96,7 +96,8 @@ func formatUnsupportedCommands(calls map[string]int64) string {
 
 func redisCompatibilityWarnings(r *importer.CompatibilityReport) (all []string) {
 	if r.TooLarge+r.OtherTypes > 0 {
-		all = append(all, fmt.Sprintf("An import would omit keys: %d too large, %d of an unsupported type such as stream.",
+		all = append(all, fmt.Sprintf(
+			"An import would omit keys: %d too large, %d of an unsupported type such as a stream with consumer groups.",
 			r.TooLarge, r.OtherTypes))
 	}
 	for _, name := range r.OtherProfiles {

@@ -30,8 +30,8 @@ Redis is only read, and users stay logged in:
 passwords out of process lists. For a Redis Cluster or several databases, put one URL per line in --from-file.
 All sessions go to the database in the new URL.
 
-Locks, streams, and values over 4 MiB or 100,000 elements are skipped and counted. Stop queue workers before
-step 2, or jobs may run twice.
+Locks, streams with consumer groups, and values over 4 MiB or 100,000 elements are skipped and counted. Stop
+queue workers before step 2, or jobs may run twice.
 
 Changes in Hydrastore win: a session that was modified there is not overwritten, and one that ended there is not
 imported again. A session that ended in Redis between two runs is deleted from Hydrastore unless it was used there.
@@ -101,6 +101,6 @@ func (p *Program) printImportSummary(s *importer.Summary, checkpointFile string)
 		printf(s.Rejected[reason], "skipped: rejected by Hydrastore: %s", reason)
 	}
 	printf(s.Locks, "skipped: locks")
-	printf(s.OtherTypes, "skipped: unsupported types, such as streams")
+	printf(s.OtherTypes, "skipped: unsupported types, such as streams with consumer groups")
 	printf(s.Unselected, "skipped: not selected by --prefix")
 }

@@ -54,7 +54,7 @@ type Summary struct {
 	LoggedOut int // ended in Redis, so deleted from Hydrastore
 
 	Unselected int // no prefix matched
-	OtherTypes int // such as streams
+	OtherTypes int // such as those of modules, and streams with consumer groups
 	Locks      int
 	TooLarge   int            // exceed the largest configurable size
 	Rejected   map[string]int // by Hydrastore, keyed by error message

@@ -77,6 +77,7 @@ func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found [
 			return nil, err
 		case v.kind == keyspace.TypeUnknown:
 			others++
+			r.protectTargetCopyFromDeletion(names[i])
 		case v.size() > maxValueBytes:
 			large++
 			r.protectTargetCopyFromDeletion(names[i])

@@ -17,15 +17,16 @@ import (
 // redisValue is the content of a key, in the source Redis or in Hydrastore.
 type redisValue struct {
 	kind     keyspace.Type
-	elements []string  // as in keyspace.Value, but hashes and sets are sorted
-	expiry   time.Time // the zero time = no expiry
-	digest   uint64    // of kind and elements
+	elements []string     // as in keyspace.Value, but hashes and sets are sorted
+	expiry   time.Time    // the zero time = no expiry
+	digest   uint64       // of kind and elements
+	stream   *streamValue // the decoded elements, if kind is keyspace.TypeStream
 }
 
 // typeCommands are the Redis commands that copy a value of one type.
 type typeCommands struct {
 	length string // replies with a string's bytes, or a collection's members
-	create string // takes the key and the elements
+	create string // takes the key and the elements; a stream needs several commands
 	read   func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder
 }
 
@@ -46,6 +47,7 @@ var commandsByType = map[keyspace.Type]typeCommands{
 	keyspace.TypeSortedSet: {"zcard", "zadd", func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder {
 		return p.ZRangeWithScores(ctx, name, 0, -1)
 	}},
+	keyspace.TypeStream: {"xlen", "xadd", pipelineReadStream},
 }
 
 func (v *redisValue) size() (bytes int) {
@@ -87,6 +89,10 @@ func pipelineReadValueAndTTL(
 		switch {
 		case err != nil || left == noKey:
 			return redisValue{}, err
+		case t == keyspace.TypeStream && hasErrorCode(content.Err(), "ERR"): // such as Redis 5
+			v.kind = keyspace.TypeUnknown
+		case t == keyspace.TypeStream && content.Err() == nil:
+			v.setStream(content.(*goredis.Cmd).Val())
 		case hasErrorCode(content.Err(), "WRONGTYPE", "TOOLARGE"):
 			v.kind = keyspace.TypeUnknown
 		case errors.Is(content.Err(), goredis.Nil):
@@ -100,6 +106,16 @@ func pipelineReadValueAndTTL(
 		}
 		return v, nil
 	}
+}
+
+// setStream sets the content from the reply of pipelineReadStream.
+func (v *redisValue) setStream(reply any) {
+	stream, ok := parseStream(reply)
+	if !ok {
+		v.kind = keyspace.TypeUnknown
+		return
+	}
+	v.stream, v.elements = stream, stream.elements()
 }
 
 // pipelineReadContent reads a key of no known type as a string, which shows whether it exists.
@@ -132,8 +148,16 @@ func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
 	return elements
 }
 
-// createKeyCommand returns the Redis command that stores v under the key name, which must not exist yet.
-func (v *redisValue) createKeyCommand(name string) []any {
+// createCommands returns the Redis commands that store v under the key name, which must not exist yet.
+func (v *redisValue) createCommands(name string) [][]any {
+	if v.kind == keyspace.TypeStream {
+		return v.stream.createCommands(name)
+	}
+	return [][]any{v.addElementsCommand(name)}
+}
+
+// addElementsCommand returns the Redis command that adds v, which is not a stream, to the key name.
+func (v *redisValue) addElementsCommand(name string) []any {
 	command := []any{commandsByType[v.kind].create, name}
 	for i := range v.elements {
 		if v.kind == keyspace.TypeSortedSet {

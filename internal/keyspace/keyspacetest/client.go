@@ -115,6 +115,8 @@ func Format(r keyspace.Reply) string {
 		return strconv.Quote(r.Str)
 	case keyspace.KindDouble:
 		return "double(" + r.Str + ")"
+	case keyspace.KindPairMap:
+		r.Kind = keyspace.KindMap
 	case keyspace.KindPairs:
 		var pairs []keyspace.Reply
 		for pair := range slices.Chunk(r.Elems, 2) {

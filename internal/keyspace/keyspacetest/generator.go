@@ -42,12 +42,13 @@ func (g Generator) Command(name string) []string {
 	return append([]string{name}, args...)
 }
 
-// Populate returns commands that create keys of all types. If large, some get about 512 elements or more.
+// Populate returns commands that create keys of all types. If large, most get about 512 elements or more.
 func (g Generator) Populate(large bool) (commands [][]string) {
 	for _, syntax := range []string{
 		"MSET @a1 member @a2 value", "HSET @h1 field+ field+", "RPUSH @l1 member+ member+ member+", "RPUSH @l2 member+",
 		"SADD @s1 member+ member+", "SADD @s2 member+ count+", "ZADD @z1 signed member 1 member 2 member scored+",
-		"ZADD @z2 1 member 1 member 1 member 1 member", "PEXPIREAT key <millis>", "PEXPIREAT key <millis>",
+		"ZADD @z2 1 member 1 member 1 member 1 member", "XADD @t1 1-1 field+", "XADD @t1 1-2 field", "XADD @t1 2-0 field",
+		"XADD @t1 3-5 field", "PEXPIREAT key <millis>", "PEXPIREAT key <millis>",
 	} {
 		commands = append(commands, g.Expand(syntax))
 	}
@@ -63,6 +64,9 @@ func (g Generator) Populate(large bool) (commands [][]string) {
 			command = append(command, g.Expand(fmt.Sprintf(syntax[1], i))...)
 		}
 		commands = append(commands, command)
+	}
+	for range 60 { // several nodes of a tree, but only one of Redis, so that both trim the same with "~"
+		commands = append(commands, g.Expand("XADD @t1 5-* member member"))
 	}
 	return commands
 }

@@ -12,6 +12,7 @@ var commandSyntax = map[string]string{
 	"rename renamenx":                              "key key",
 	"copy":                                         "key key REPLACE? | key key DB db REPLACE?",
 	"move":                                         "key db",
+	"memory":                                       "USAGE key | USAGE key SAMPLES signed",
 	"keys":                                         "pattern",
 	"scan":                                         "0 scanning? scanning? | 0 TYPE typename scanning?",
 	"expire pexpire":                               "key duration condition? | key duration condition+",
@@ -32,6 +33,8 @@ var commandSyntax = map[string]string{
 	"getbit":                      "string offset",
 	"setbit":                      "string offset 0 | string offset 1",
 	"bitcount":                    "string | string index index BYTE? | string index index BIT",
+	"bitfield":                    "string bitop? bitop+ | string overflow bitop+ overflow? bitop",
+	"bitfield_ro":                 "string overflow? bitget+ | string bitget? | string bitop",
 
 	"hgetall hkeys hvals hlen": "hash",
 	"hget hexists hstrlen":     "hash member",
@@ -96,18 +99,29 @@ var commandSyntax = map[string]string{
 	"zinterstore zunionstore":        "zset weighted aggregate?",
 	"zintercard":                     "zsets cardlimit?",
 
+	"xadd":      "stream NOMKSTREAM? trim? newid field+",
+	"xtrim":     "stream trim",
+	"xlen":      "stream",
+	"xdel":      "stream id+",
+	"xrange":    "stream - + popcount? | stream idbound + popcount? | stream idbound idbound popcount?",
+	"xrevrange": "stream + - popcount? | stream idbound - popcount? | stream idbound idbound popcount?",
+	"xread":     "reading? reading? STREAMS stream readid | reading? STREAMS stream stream readid readid",
+	"xinfo":     "STREAM stream | STREAM stream FULL popcount?",
+	"xsetid":    "stream laterid header? header?",
+
 	"publish": "channel value",
 	"pubsub":  "CHANNELS pattern? | NUMSUB channel? channel? | NUMPAT",
 }
 
 // rules name the parts of commands. A key usually has the type that its name suggests.
 var rules = map[string]string{
-	"key":    "@a1 | @a2 | @h1 | @h2 | @l1 | @l2 | @s1 | @s2 | @z1 | @z2 | @x",
+	"key":    "@a1 | @a2 | @h1 | @h2 | @l1 | @l2 | @s1 | @s2 | @z1 | @z2 | @t1 | @x",
 	"string": "@a1 | @a1 | @a2 | @a2 | key",
 	"hash":   "@h1 | @h1 | @h1 | @h2 | key",
 	"list":   "@l1 | @l1 | @l2 | @l2 | key",
 	"set":    "@s1 | @s1 | @s1 | @s2 | @s2 | @s2 | key",
 	"zset":   "@z1 | @z1 | @z1 | @z2 | @z2 | @z2 | key",
+	"stream": "@t1 | @t1 | @t1 | @t1 | @t2 | @t2 | key",
 	"lists":  "1 list | 2 list list",
 	"zsets":  "1 zset | 2 zset zset | 2 zset set | 3 set zset zset",
 
@@ -150,4 +164,21 @@ var rules = map[string]string{
 	"range":      "index index | bound bound BYSCORE limit? | lex lex BYLEX limit?",
 	"weighted":   "zsets | 2 zset zset WEIGHTS float float | 3 zset set zset WEIGHTS float float float",
 	"aggregate":  "AGGREGATE SUM | AGGREGATE extreme | AGGREGATE COUNT",
+
+	"bitop":     "bitget | SET bittype bitoffset bitvalue | INCRBY bittype bitoffset bitvalue",
+	"bitget":    "GET bittype bitoffset",
+	"bittype":   "u1 | i1 | u2 | i5 | u8 | i8 | u8 | i8 | u16 | i33 | u63 | i63 | i64 | i64",
+	"bitoffset": "0 | 0 | 0 | 3 | 8 | #0 | #1 | #3 | count",
+	"bitvalue":  "integer | signed | 127 | -128 | 255 | 256",
+	"overflow":  "OVERFLOW WRAP | OVERFLOW SAT | OVERFLOW FAIL",
+
+	"id":      "0 | 1 | 1-1 | 1-2 | 2 | 2-1 | 3-5 | 5 | laterid",
+	"laterid": "5-1 | 6 | 7 | 7-1 | 8-2 | 9 | 20 | 7-18446744073709551615 | lastid",
+	"lastid":  "30 | 40 | 18446744073709551615-18446744073709551615",
+	"newid":   "* | 7-* | 9-* | 40-* | 0-* | laterid | laterid | id",
+	"readid":  "id | id | id | 0-0 | $ | +",
+	"idbound": "id | id | id | - | + | (1 | (2-1 | (7 | (0-0 | (18446744073709551615-18446744073709551615",
+	"trim":    "MAXLEN count | MAXLEN = count | MINID id | MAXLEN ~ count cardlimit? | MINID ~ id cardlimit?",
+	"reading": "COUNT signed | BLOCK count",
+	"header":  "ENTRIESADDED signed | MAXDELETEDID id",
 }

@@ -33,8 +33,15 @@ func (c luaCall) replyToLua(r keyspace.Reply) lua.LValue {
 		return lua.LString(text)
 	case keyspace.KindArray, keyspace.KindSet, keyspace.KindMap, keyspace.KindPairs, keyspace.KindPush:
 		return c.newArray(len(r.Elems), func(i int) lua.LValue { return c.replyToLua(r.Elems[i]) })
+	case keyspace.KindPairMap:
+		return c.pairsToLua(r.Elems)
 	}
 	return lua.LString(r.Str)
+}
+
+// pairsToLua returns an array of two-element arrays.
+func (c luaCall) pairsToLua(elems []keyspace.Reply) lua.LValue {
+	return c.newArray(len(elems)/2, func(i int) lua.LValue { return c.replyToLua(keyspace.Array(elems[2*i:][:2]...)) })
 }
 
 // resp3ToLua returns nil for the kinds that are the same in RESP2.
@@ -60,15 +67,14 @@ func (c luaCall) resp3ToLua(r keyspace.Reply) lua.LValue {
 			c.rawSet(t, c.replyToLua(member), lua.LTrue)
 		}
 		return c.singleFieldTable("set", t)
-	case keyspace.KindMap:
+	case keyspace.KindMap, keyspace.KindPairMap:
 		t := c.newTable()
 		for pair := range slices.Chunk(r.Elems, 2) {
 			c.rawSet(t, c.replyToLua(pair[0]), c.replyToLua(pair[1]))
 		}
 		return c.singleFieldTable("map", t)
 	case keyspace.KindPairs:
-		return c.newArray(len(r.Elems)/2,
-			func(i int) lua.LValue { return c.replyToLua(keyspace.Array(r.Elems[2*i:][:2]...)) })
+		return c.pairsToLua(r.Elems)
 	}
 	return nil
 }

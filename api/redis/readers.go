@@ -1,0 +1,104 @@
+package redis
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// streamReaders are the clients that are blocked in XREAD. A read takes nothing from other clients, so a write signals
+// all readers of its key. The zero value is ready.
+type streamReaders struct {
+	all readerGroup
+
+	mu    sync.Mutex // never held while a group's is, because apply waits for it
+	byKey map[blockingKey]*readerGroup
+}
+
+// readerGroup is a set of readers that are signaled together.
+type readerGroup struct {
+	references int         // guarded by streamReaders.mu
+	due        atomic.Bool // a goroutine is about to signal the members
+
+	mu      sync.Mutex
+	members map[*waiter]struct{}
+}
+
+// add returns the function that removes the reader.
+func (s *streamReaders) add(w *waiter) (remove func()) {
+	groups := append(s.retainGroups(w.keys), &s.all)
+	for _, g := range groups {
+		g.add(w)
+	}
+	return func() {
+		for _, g := range groups {
+			g.remove(w)
+		}
+		s.releaseGroups(w.keys)
+	}
+}
+
+func (s *streamReaders) retainGroups(keys []blockingKey) (groups []*readerGroup) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byKey == nil {
+		s.byKey = map[blockingKey]*readerGroup{}
+	}
+	for _, key := range keys {
+		if s.byKey[key] == nil {
+			s.byKey[key] = &readerGroup{}
+		}
+		s.byKey[key].references++
+		groups = append(groups, s.byKey[key])
+	}
+	return groups
+}
+
+func (s *streamReaders) releaseGroups(keys []blockingKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, key := range keys {
+		s.byKey[key].references--
+		if s.byKey[key].references == 0 {
+			delete(s.byKey, key)
+		}
+	}
+}
+
+func (s *streamReaders) wakeReadersOfKey(key blockingKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g := s.byKey[key]; g != nil {
+		g.wake()
+	}
+}
+
+func (g *readerGroup) add(w *waiter) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.members == nil {
+		g.members = map[*waiter]struct{}{}
+	}
+	g.members[w] = struct{}{}
+}
+
+func (g *readerGroup) remove(w *waiter) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.members, w)
+}
+
+// wake takes constant time: the members, which may be thousands, are signaled on another goroutine.
+func (g *readerGroup) wake() {
+	if !g.due.Swap(true) {
+		go g.signalMembers()
+	}
+}
+
+func (g *readerGroup) signalMembers() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.due.Store(false)
+	for w := range g.members {
+		w.signal()
+	}
+}
