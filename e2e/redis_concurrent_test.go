@@ -19,7 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-var concurrentRounds = flag.Int("rounds", 800, "rounds of TestConcurrentClients_MatchRedis")
+var concurrentRounds = flag.Int("rounds", 600, "rounds of TestConcurrentClients_MatchRedis")
 
 // The commands of the clients. K is a key, and V a value for it. The two TTLs are further apart than the touch window
 // and the duration of the test, and no command ends a session that has a user or that the profile cannot read. So no
@@ -138,11 +138,18 @@ func (d *concurrentDifferential) runConcurrently(k concurrentKey, r *rand.Rand) 
 	return round
 }
 
-// runInTurn sends each command as soon as the previous one has its reply from another node, which finds that node
-// lagging most often.
-func (d *concurrentDifferential) runInTurn(k concurrentKey, r *rand.Rand) (round []observedCommand) {
-	for range 8 {
-		round = append(round, d.run(r.IntN(len(d.nodes)), k.randomCommand(r)))
+// runUndoing lets one node undo the write of another as soon as that is acknowledged. If the first node lags, its state
+// makes the command look like one that changes nothing.
+func (d *concurrentDifferential) runUndoing(k concurrentKey, r *rand.Rand) (round []observedCommand) {
+	writes := k
+	writes.commands = slices.DeleteFunc(slices.Clone(k.commands), func(c string) bool {
+		return !slices.Contains([]string{"SET", "SETEX", "HSET", "EXPIRE"}, strings.Fields(c)[0])
+	})
+	for range 4 {
+		node, write := r.IntN(len(d.nodes)), writes.randomCommand(r)
+		round = append(round, d.run(node, write), d.run(node, k.stateReads()[0]))
+		round = append(round, d.run((node+1+r.IntN(2))%len(d.nodes), writes.randomCommand(r)), d.run(node, write))
+		round = append(round, d.run(node, k.stateReads()[0]), d.run(node, k.stateReads()[1]))
 	}
 	return round
 }
@@ -187,7 +194,7 @@ func (d *concurrentDifferential) linearize(order, rest []observedCommand) []obse
 // order of its commands must give the same replies and the same state in Redis.
 func TestConcurrentClients_MatchRedis(t *testing.T) {
 	t.Parallel()
-	const roundsPerKey = 5
+	const roundsPerKey = 3
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(3)
 	options := c.addApplication("shop", "--framework", "express")
 	d := &concurrentDifferential{t: t, redis: dialRESP(t, redistest.StartReference(t))}
@@ -205,7 +212,7 @@ func TestConcurrentClients_MatchRedis(t *testing.T) {
 		k.name += fmt.Sprintf("-%d-", n)
 		var history []observedCommand
 		for range roundsPerKey {
-			run := []func(concurrentKey, *rand.Rand) []observedCommand{d.runConcurrently, d.runInTurn}[r.IntN(2)]
+			run := []func(concurrentKey, *rand.Rand) []observedCommand{d.runConcurrently, d.runUndoing}[r.IntN(2)]
 			round := run(k, r)
 			for _, read := range k.stateReads() {
 				round = append(round, d.run(r.IntN(len(d.nodes)), read))
