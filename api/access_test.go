@@ -122,9 +122,10 @@ func accessRules() map[string]accessRule {
 		"GET /v1/limits":                  read, "PATCH /v1/limits": adminWith(`{}`), "GET /v1/activity": read,
 
 		"GET /v1/applications": read, "GET /v1/applications/:name": read, "DELETE /v1/applications/:name": admin,
-		"POST /v1/applications":            adminWith(`{"name":"new"}`),
-		"PATCH /v1/applications/:name":     {bearer: "admin", target: "/v1/applications/shop", body: `{}`},
-		"POST /v1/applications/:name/keys": {bearer: "admin", target: "/v1/applications/shop/keys"},
+		"GET /v1/applications/:name/survey": read,
+		"POST /v1/applications":             adminWith(`{"name":"new"}`),
+		"PATCH /v1/applications/:name":      {bearer: "admin", target: "/v1/applications/shop", body: `{}`},
+		"POST /v1/applications/:name/keys":  {bearer: "admin", target: "/v1/applications/shop/keys"},
 
 		"GET /v1/cluster": read, "GET /v1/cluster/backup": {bearer: "backup admin delegated-backup"},
 		"POST /v1/cluster/leader": admin, "POST /v1/cluster/reseal": admin, "DELETE /v1/cluster/members/:id": admin,

@@ -1250,6 +1250,28 @@ paths:
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
+  /v1/applications/{name}/survey:
+    parameters:
+      - $ref: "#/components/parameters/ApplicationName"
+    get:
+      operationId: surveyApplication
+      tags: [applications]
+      summary: Describe a sample of an application's keys
+      description: |
+        Groups at most 10,000 keys by the shape of their names. If no user is recognised, it proposes the settings that
+        find them. The response contains no value and no session id.
+      parameters:
+        - $ref: "#/components/parameters/Consistency"
+        - $ref: "#/components/parameters/MinIndex"
+      responses:
+        "200": {$ref: "#/components/responses/KeySurveyResponse"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "503": {$ref: "#/components/responses/NotDone"}
+        default: {$ref: "#/components/responses/AnyProblem"}
+
   /v1/limits:
     get:
       operationId: getLimits
@@ -1888,6 +1910,15 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Policy"}
+    KeySurveyResponse:
+      description: The survey.
+      headers:
+        Hydrastore-Index: {$ref: "#/components/headers/Index"}
+        Age: {$ref: "#/components/headers/Age"}
+        Hydrastore-Age-Ms: {$ref: "#/components/headers/AgeMs"}
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/KeySurvey"}
     ApplicationResponse:
       description: The application.
       headers:
@@ -2592,6 +2623,43 @@ components:
         incidents:
           type: array
           items: {$ref: "#/components/schemas/Incident"}
+    KeySurvey:
+      type: object
+      required: [keys, shapes]
+      properties:
+        keys: {type: integer, description: The number of keys in the sample.}
+        shapes:
+          type: array
+          items: {$ref: "#/components/schemas/KeyShape"}
+          description: At most 10. Those that may be sessions come first.
+        proposal: {$ref: "#/components/schemas/ProfileProposal"}
+    KeyShape:
+      type: object
+      description: A group of sampled keys with similar names.
+      required: [pattern, keys, sessions, type, encoding, user_fields]
+      properties:
+        pattern:
+          type: string
+          description: A session key pattern if the keys may be sessions; otherwise their first word, as in `cache:*`.
+        keys: {type: integer}
+        sessions: {type: integer, description: The keys that match the application's current patterns.}
+        type: {type: string, description: The Redis type of most values. Empty if none was read.}
+        encoding: {type: string, description: The chain of decoders of most strings. Empty if none fits.}
+        user_fields:
+          type: array
+          items: {type: string}
+          description: The paths of at most three fields that look like a user, the most likely first.
+    ProfileProposal:
+      type: object
+      x-go-type-skip-optional-pointer: false
+      description: Settings under which the users are recognised. Absent if they already are, or if none were found.
+      required: [pattern, framework, profile, user_field, session_patterns]
+      properties:
+        pattern: {type: string, description: The shape that seems to hold the sessions.}
+        framework: {$ref: "#/components/schemas/Framework"}
+        profile: {$ref: "#/components/schemas/Profile"}
+        user_field: {type: string}
+        session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
     Incident:
       type: object
       description: |

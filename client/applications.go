@@ -36,6 +36,15 @@ func (c *Client) GetApplication(
 	return model.ToDomain(), meta, err
 }
 
+// SurveyApplication describes a sample of an application's keys, and proposes a profile if no user is recognised.
+func (c *Client) SurveyApplication(
+	ctx context.Context, name string, options ...Option,
+) (session.KeySurvey, session.ResponseMeta, error) {
+	model, meta, err := fetchAndDecode[apiv1.KeySurvey](ctx, c,
+		c.newRequest(http.MethodGet, applicationPath(name)+"/survey", options))
+	return model.ToDomain(), meta, err
+}
+
 // UpdateApplication replaces all settings of the application named a.Name.
 func (c *Client) UpdateApplication(
 	ctx context.Context, a session.Application, options ...Option,

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"iter"
+
 	"context"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -91,9 +93,7 @@ func (m *Machine) walkDatabase(application string, db int, visit func(KeyInfo) b
 		var next uint64
 		withApplication(m, application, func(t *appdb.Table, a *appdb.Application) { keys, next = t.ScanKeys(a, db, cursor) })
 		for _, key := range keys {
-			var info KeyInfo
-			withApplication(m, application, func(t *appdb.Table, a *appdb.Application) { info = t.KeyInfo(a, db, key) })
-			if info.Value != nil && !visit(info) {
+			if info := m.KeyInfo(application, db, key); info.Value != nil && !visit(info) {
 				return false
 			}
 		}
@@ -101,6 +101,36 @@ func (m *Machine) walkDatabase(application string, db int, visit func(KeyInfo) b
 			return true
 		}
 		cursor = next
+	}
+}
+
+// KeyInfo reads one key of an application. The Value is nil if there is none.
+func (m *Machine) KeyInfo(application string, db int, name string) (info KeyInfo) {
+	withApplication(m, application, func(t *appdb.Table, a *appdb.Application) { info = t.KeyInfo(a, db, name) })
+	return info
+}
+
+// SampleKeys iterates over the databases and names of an application's keys, without holding the lock while it yields.
+// It takes turns between the sessions and the plain keys of all databases, so that a large cache hides nothing from a
+// caller that stops early.
+func (m *Machine) SampleKeys(application string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for queue := appdb.SampleCursors(); len(queue) > 0; queue = queue[1:] {
+			cursor := queue[0]
+			var names []string
+			var more bool
+			withApplication(m, application, func(t *appdb.Table, a *appdb.Application) {
+				names, more = t.SampleKeys(a, &cursor)
+			})
+			for _, name := range names {
+				if !yield(cursor.DB, name) {
+					return
+				}
+			}
+			if more {
+				queue = append(queue, cursor)
+			}
+		}
 	}
 }
 

@@ -105,6 +105,7 @@ func TestMappings_KeepEveryField(t *testing.T) {
 	roundTrip(t, apiv1.PolicySettings.ToDomain, apiv1.FromPolicyChange)
 	roundTrip(t, apiv1.LimitsChange.ToDomain, apiv1.FromLimitsChange)
 	roundTrip(t, apiv1.NewApplication.ToDomain, apiv1.FromNewApplication)
+	roundTrip(t, apiv1.KeySurvey.ToDomain, apiv1.FromKeySurvey)
 	roundTrip(t, apiv1.ApplicationPage.ToDomain, apiv1.FromApplications)
 	roundTrip(t, apiv1.ClusterStatus.ToDomain, apiv1.FromClusterStatus)
 	roundTrip(t, apiv1.MigrationStep.ToDomain, apiv1.FromMigrationStep)

@@ -607,6 +607,37 @@ type IssuedSession struct {
 // - `ws`: `ws:<user>:<number>:<auth>`, with a query-escaped user and 22 letters and digits; 130 bits.
 type KeyFormat = session.KeyFormat
 
+// KeyShape A group of sampled keys with similar names.
+type KeyShape struct {
+	// Encoding The chain of decoders of most strings. Empty if none fits.
+	Encoding string `json:"encoding"`
+	Keys     int    `json:"keys"`
+
+	// Pattern A session key pattern if the keys may be sessions; otherwise their first word, as in `cache:*`.
+	Pattern string `json:"pattern"`
+
+	// Sessions The keys that match the application's current patterns.
+	Sessions int `json:"sessions"`
+
+	// Type The Redis type of most values. Empty if none was read.
+	Type string `json:"type"`
+
+	// UserFields The paths of at most three fields that look like a user, the most likely first.
+	UserFields []string `json:"user_fields"`
+}
+
+// KeySurvey defines model for KeySurvey.
+type KeySurvey struct {
+	// Keys The number of keys in the sample.
+	Keys int `json:"keys"`
+
+	// Proposal Settings under which the users are recognised. Absent if they already are, or if none were found.
+	Proposal *ProfileProposal `json:"proposal,omitempty"`
+
+	// Shapes At most 10. Those that may be sessions come first.
+	Shapes []KeyShape `json:"shapes"`
+}
+
 // Label A display name for the session, such as `phone`. One line of at most 64 bytes.
 type Label = string
 
@@ -1075,6 +1106,24 @@ type ProblemCode string
 // Profile The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
 type Profile = string
 
+// ProfileProposal Settings under which the users are recognised. Absent if they already are, or if none were found.
+type ProfileProposal struct {
+	// Framework The name of a built-in profile. If it and `profile` are empty, the framework is detected at the first login. A
+	// change reclassifies stored keys.
+	Framework Framework `json:"framework"`
+
+	// Pattern The shape that seems to hold the sessions.
+	Pattern string `json:"pattern"`
+
+	// Profile The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
+	Profile Profile `json:"profile"`
+
+	// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
+	// and a leading `*` any text, as in `myapp:{id}`. All other keys are plain keys.
+	SessionPatterns SessionPatterns `json:"session_patterns"`
+	UserField       string          `json:"user_field"`
+}
+
 // RegainedAccess defines model for RegainedAccess.
 type RegainedAccess struct {
 	// Reasons `recreated`, `enabled`, `older_password`, `more_roles`, `more_groups`, `more_sites` or `application_key`.
@@ -1433,6 +1482,9 @@ type IssuedApplicationResponse = IssuedApplication
 // IssuedSessionResponse defines model for IssuedSessionResponse.
 type IssuedSessionResponse = IssuedSession
 
+// KeySurveyResponse defines model for KeySurveyResponse.
+type KeySurveyResponse = KeySurvey
+
 // LimitsResponse defines model for LimitsResponse.
 type LimitsResponse = Limits
 
@@ -1509,6 +1561,16 @@ type ListApplicationsParams struct {
 
 // GetApplicationParams defines parameters for GetApplication.
 type GetApplicationParams struct {
+	// Consistency `local` reads this node's memory without contacting other nodes.
+	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
+	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
+}
+
+// SurveyApplicationParams defines parameters for SurveyApplication.
+type SurveyApplicationParams struct {
 	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 

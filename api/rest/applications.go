@@ -41,6 +41,14 @@ func (h *Handler) getApplication(c echo.Context, call contract.Call, name string
 	return h.writeOK(c, &call, meta, apiv1.FromApplication(a))
 }
 
+func (h *Handler) surveyApplication(c echo.Context, call contract.Call, name string) error {
+	survey, meta, err := h.Service.SurveyApplication(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return h.writeOK(c, &call, meta, apiv1.FromKeySurvey(survey))
+}
+
 func (h *Handler) updateApplication(c echo.Context, call contract.Call, name string) error {
 	change, err := readJSON[apiv1.ApplicationChange](h, c, call)
 	if err != nil {

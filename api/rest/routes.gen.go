@@ -170,6 +170,26 @@ func (h *Handler) serveIssueApplicationKey(c echo.Context) error {
 	return h.issueApplicationKey(c, call, name)
 }
 
+// serveSurveyApplication binds the parameters of GET /v1/applications/{name}/survey and calls its handler.
+func (h *Handler) serveSurveyApplication(c echo.Context) error {
+	b := bind(c, "consistency", "min_index")
+	name := b.path("name")
+	var p apiv1.SurveyApplicationParams
+	queryString(&b, &p.Consistency, "consistency", "linearizable", "local")
+	queryString(&b, &p.MinIndex, "min_index")
+	if b.err != nil {
+		return b.err
+	}
+	call, err := h.call(c)
+	if err != nil {
+		return err
+	}
+	if err := setConsistency(&call, p.Consistency, p.MinIndex); err != nil {
+		return err
+	}
+	return h.surveyApplication(c, call, name)
+}
+
 // serveClusterStatus binds the parameters of GET /v1/cluster and calls its handler.
 func (h *Handler) serveClusterStatus(c echo.Context) error {
 	b := bind(c, "consistency", "min_index")
@@ -964,6 +984,8 @@ func (h *Handler) registerOperations(e *echo.Echo) {
 	e.GET("/v1/applications/:name", h.serveGetApplication)
 	e.PATCH("/v1/applications/:name", h.serveUpdateApplication)
 	e.POST("/v1/applications/:name/keys", h.serveIssueApplicationKey)
+	e.HEAD("/v1/applications/:name/survey", h.serveSurveyApplication)
+	e.GET("/v1/applications/:name/survey", h.serveSurveyApplication)
 	e.HEAD("/v1/cluster", h.serveClusterStatus)
 	e.GET("/v1/cluster", h.serveClusterStatus)
 	e.HEAD("/v1/cluster/backup", h.serveBackup)

@@ -84,6 +84,8 @@ type Applications interface {
 	CreateApplication(ctx context.Context, c Call, a session.Application) (session.ApplicationWithKey, error)
 	ListApplications(ctx context.Context, c Call) ([]session.Application, session.ResponseMeta, error)
 	GetApplication(ctx context.Context, c Call, name string) (session.Application, session.ResponseMeta, error)
+	// SurveyApplication describes a sample of the application's keys, and proposes a profile if no user is recognised.
+	SurveyApplication(ctx context.Context, c Call, name string) (session.KeySurvey, session.ResponseMeta, error)
 	// UpdateApplication replaces all settings of an application except its name. It then reclassifies the stored keys as
 	// sessions or plain keys, in the background if there are many.
 	UpdateApplication(

@@ -38,6 +38,8 @@ type Profile struct {
 	Opaque bool
 	// NeedsUserField: each application chooses where it stores the user, so Options.UserField must name the path.
 	NeedsUserField bool
+	// Untested: the profile was written from the framework's source, and no test runs the framework.
+	Untested bool
 	// Caveats describe cases in which a revocation does not log the user out, and how to fix that in the framework. Each
 	// is one sentence.
 	Caveats []string
@@ -68,6 +70,7 @@ type profileYAML struct {
 	LoginChangesID   bool                `yaml:"login_changes_id"`
 	OwnConnection    bool                `yaml:"own_connection"`
 	SavesOncePerRead bool                `yaml:"saves_once_per_read"`
+	Untested         bool                `yaml:"untested"`
 	Caveats          []string            `yaml:"caveats"`
 }
 
@@ -76,6 +79,15 @@ const detectUser, detectMarkers, detectFallback, detectNever = "user", "markers"
 
 // SourceText returns the text that the profile was parsed from.
 func (p *Profile) SourceText() string { return p.source }
+
+// Warnings returns the sentences that an operator should read before relying on a revocation.
+func (p *Profile) Warnings() []string {
+	if !p.Untested {
+		return p.Caveats
+	}
+	return append(slices.Clip(p.Caveats),
+		"The profile "+p.Name+" is not tested against its framework; check that a revocation logs a user out.")
+}
 
 // Parse parses a profile. The error is a *session.Error with CodeInvalid for the field "profile".
 func Parse(source string) (*Profile, error) {
@@ -105,8 +117,8 @@ func parse(source string) (*Profile, error) {
 	p := &Profile{
 		Name: f.Name, Title: cmp.Or(f.Title, f.Name), Caveats: f.Caveats, source: source, file: f,
 		FreshIDs: f.FreshIDs, OwnConnection: f.OwnConnection, SavesOncePerRead: f.SavesOncePerRead,
-		LoginChangesID: f.LoginChangesID,
-		Opaque:         f.Opaque, NeedsUserField: !f.Opaque && len(f.User) == 0,
+		LoginChangesID: f.LoginChangesID, Untested: f.Untested,
+		Opaque: f.Opaque, NeedsUserField: !f.Opaque && len(f.User) == 0,
 	}
 	var err error
 	if p.keys, err = parseAll(slices.Concat(f.Keys, f.AmbiguousKeys), parsePattern); err != nil {

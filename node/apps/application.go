@@ -104,6 +104,21 @@ func (s *ApplicationService) GetApplication(
 	return a, s.core.ResponseMetaForRead(c, p.ReadPoint()), err
 }
 
+// SurveyApplication describes a sample of an application's keys, and proposes a profile if no user is recognised. It
+// requires ScopeRead. Errors: contract.ErrNoSuchApplication, CodeOverloaded.
+func (s *ApplicationService) SurveyApplication(
+	ctx context.Context, c contract.Call, name string,
+) (session.KeySurvey, session.ResponseMeta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	a, meta, err := s.GetApplication(ctx, c, name)
+	if err != nil {
+		return session.KeySurvey{}, session.ResponseMeta{}, err
+	}
+	survey, err := s.kv.Survey(ctx, a)
+	return survey, meta, err
+}
+
 // createCommand returns a command with a new salt, and without name, settings and key.
 func (s *ApplicationService) createCommand() (*fsmpb.PutApplication, error) {
 	salt := make([]byte, len(fsm.AppSettings{}.Salt))

@@ -25,9 +25,11 @@ type sessionKeyClassifier struct {
 
 // CompileProfile returns the classifier for an application's keys, or an error if its profile settings are invalid.
 func CompileProfile(a session.Application) (*profile.SessionKeyClassifier, error) {
-	return profile.New(profile.Options{
-		Framework: a.Framework, Source: a.Profile, UserField: a.UserField, Patterns: a.SessionPatterns,
-	})
+	return profile.New(profileOptions(a))
+}
+
+func profileOptions(a session.Application) profile.Options {
+	return profile.Options{Framework: a.Framework, Source: a.Profile, UserField: a.UserField, Patterns: a.SessionPatterns}
 }
 
 // classifierOf returns the cached key classifier for settings, compiling it if necessary. It also resumes an unfinished
@@ -120,15 +122,15 @@ func (s *Service) WithRevocationWarnings(a session.Application) session.Applicat
 		warn("Keys are still being reclassified. Repeat revocations when this warning is gone.")
 	}
 	if u := a.Usage; !u.UsersRecognised && (c.Profile() == nil || a.Sessions > 0) {
-		warn("No user is recognised (sessions: %d, plain keys: %d). If users are logged in, set the application's "+
-			"framework, user field or session pattern. Until then, no session is evicted at the memory quota.",
-			a.Sessions, u.PlainKeys)
+		warn("No user is recognised (sessions: %d, plain keys: %d). While a user is logged in, "+
+			"`hydrastore app show %s` proposes the settings. Until then, no session is evicted at the memory quota.",
+			a.Sessions, u.PlainKeys, a.Name)
 	}
 	if unreadable := a.Usage.UnreadableSessions; unreadable > 0 {
 		warn("Unreadable sessions: %d. Revocation by user misses those that were never readable.", unreadable)
 	}
 	if p := c.Profile(); p != nil {
-		a.Warnings = append(a.Warnings, p.Caveats...)
+		a.Warnings = append(a.Warnings, p.Warnings()...)
 	}
 	return a
 }

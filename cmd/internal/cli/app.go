@@ -44,6 +44,8 @@ func (f *appFlags) register(c *cobra.Command) {
 		f.profile = string(source)
 		return err
 	})
+	c.Flags().StringVar(&f.profile, "profile", "", "a custom profile as `YAML` text, as app check and app show propose it")
+	c.MarkFlagsMutuallyExclusive("profile", "profile-file")
 	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "session key `pattern`, such as myapp:{id}; a "+
 		"leading * matches any text. Repeatable; '' clears the list. Not needed for well-known libraries' default keys")
 	c.Flags().Var(&f.maxMemory, "max-memory", "memory quota, such as 256MiB (default: 0, an equal share of the budget)")
@@ -60,7 +62,7 @@ func (f *appFlags) register(c *cobra.Command) {
 
 // applyTo returns a with the settings that were given on the command line.
 func (f *appFlags) applyTo(c *cobra.Command, a session.Application) session.Application {
-	if c.Flags().Changed("framework") || c.Flags().Changed("profile-file") {
+	if slices.ContainsFunc([]string{"framework", "profile", "profile-file"}, c.Flags().Changed) {
 		a.Framework, a.Profile = f.framework, f.profile
 	}
 	if c.Flags().Changed("session-pattern") {
@@ -169,6 +171,8 @@ func (p *Program) appListCommand() *cobra.Command {
 func (p *Program) appShowCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "show NAME", Short: "Show an application's settings, memory and incidents", Args: cobra.ExactArgs(1),
+		Long: "Shows an application's settings, memory and incidents, and the shapes of a sample of its keys. If no user\n" +
+			"is recognised, the last line is the command that makes users known. It prints no value or session ID.",
 		ValidArgsFunction: p.completeName(applicationNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
@@ -176,7 +180,15 @@ func (p *Program) appShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(apiv1.FromApplication(a), func() *table { return appDetailsTable(a) })
+		return r.print(apiv1.FromApplication(a), func() *table {
+			t := appDetailsTable(a)
+			if survey, _, err := r.SurveyApplication(ctx, a.Name); err != nil {
+				t.addRow("key shapes", "unknown: "+err.Error())
+			} else {
+				addSurvey(t, a, survey)
+			}
+			return t
+		})
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/importer"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/profile"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 func (p *Program) appCheckCommand() *cobra.Command {
@@ -23,8 +24,9 @@ func (p *Program) appCheckCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "check --from-file FILE", Short: "Inspect an existing Redis before a migration", Args: cobra.NoArgs,
 		Long: "Samples an existing Redis and reports the framework, the share of sessions with a user, unsupported\n" +
-			"commands, the largest values and the memory needed. It only reads, needs no Hydrastore cluster, and prints\n" +
-			"no key, value or password.",
+			"commands, the largest values and the memory needed. Its last line is the command that creates the\n" +
+			"application so that its users are known. It only reads, needs no Hydrastore cluster, and prints no value,\n" +
+			"session ID or password.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" || maxKeys < 1 {
 				return usageErrorf("app check: --from-file is required, and --sample must be positive")
@@ -38,7 +40,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 				return err
 			}
 			printRedisCompatibilityReport(p.Stdout, &report)
-			_, err = fmt.Fprintf(p.Stdout, "\n%s\n", suggestAppAddCommand(report.Profile, o))
+			_, err = fmt.Fprintf(p.Stdout, "\n%s\n", suggestAppAddCommand(&report, o))
 			return err
 		},
 	}
@@ -56,9 +58,15 @@ func printRedisCompatibilityReport(w io.Writer, r *importer.CompatibilityReport)
 		fmt.Fprintf(w, "%-12s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	row("keys", "%d, of which %d were read", r.Keys, r.Sampled)
-	if r.Profile == nil {
-		row("framework", "not detected; if users are logged in, try --session-pattern or --user-field")
-	} else {
+	for _, shape := range r.Survey.Shapes {
+		row("key shape", "%s", formatKeyShape(shape))
+	}
+	switch {
+	case r.Survey.Proposal != nil:
+		row("framework", "no built-in profile finds a user by itself; the counts assume the command below")
+	case r.Profile == nil:
+		row("framework", "not detected, and no field looks like a user; log a user in, or try --user-field")
+	default:
 		row("framework", "%s (%s)", r.Profile.Name, r.Profile.Title)
 	}
 	row("sessions", "%d, %d%% with a user, %d unreadable, %d without a TTL",
@@ -107,22 +115,19 @@ func redisCompatibilityWarnings(r *importer.CompatibilityReport) (all []string) 
 		all = append(all, "Database "+db+" also has keys and was not read.")
 	}
 	if r.Profile != nil {
-		all = append(all, r.Profile.Caveats...)
+		all = append(all, r.Profile.Warnings()...)
 	}
 	return all
 }
 
-func suggestAppAddCommand(p *profile.Profile, o profile.Options) string {
-	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
-	words := []string{"hydrastore app add NAME"}
-	if p != nil {
-		words = append(words, "--framework", p.Name)
+// suggestAppAddCommand returns the command that creates an application with the settings that the report assumes.
+func suggestAppAddCommand(r *importer.CompatibilityReport, o profile.Options) string {
+	if p := r.Survey.Proposal; p != nil {
+		return proposalAdvice(p) + "\n" + profileCommand("add NAME", session.Application{}, *p)
 	}
-	if o.UserField != "" {
-		words = append(words, "--user-field", quote(o.UserField))
+	settings := session.ProfileProposal{UserField: o.UserField, SessionPatterns: o.Patterns}
+	if r.Profile != nil {
+		settings.Framework = r.Profile.Name
 	}
-	for _, pattern := range o.Patterns {
-		words = append(words, "--session-pattern", quote(pattern))
-	}
-	return strings.Join(words, " ")
+	return profileCommand("add NAME", session.Application{}, settings)
 }

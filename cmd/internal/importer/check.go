@@ -14,13 +14,16 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
+	"github.com/hydrastore/hydrastore/internal/profile/survey"
+	"github.com/hydrastore/hydrastore/session"
 )
 
-// CompatibilityReport describes an existing Redis. It contains no value, user id or key name.
+// CompatibilityReport describes an existing Redis. It contains no value, user id or session id.
 type CompatibilityReport struct {
-	Keys, Sampled int              // keys in the given databases, and keys sampled; the counts below cover the sample
-	Profile       *profile.Profile // the given or best-matching profile; nil = none
-	OtherProfiles []string         // profiles that match other keys
+	Keys, Sampled int               // keys in the given databases, and keys sampled; the counts below cover the sample
+	Profile       *profile.Profile  // the given, best-matching or proposed profile; nil = none
+	Survey        session.KeySurvey // if it has a proposal, the counts assume those settings
+	OtherProfiles []string          // profiles that match other keys
 
 	Sessions, WithUser, Unreadable int
 	WithoutTTL                     int // sessions
@@ -42,52 +45,90 @@ type SampledKeySize struct {
 	Bytes     int
 }
 
-// CheckCompatibility samples about maxKeys keys of each database and reads them twice: first to detect the web
-// framework, then to classify them with its profile. SCAN returns keys in hash table order, so the sample is random.
+// surveyBytes bounds the values that the survey of a Redis keeps and decodes.
+const surveyBytes = 512 << 20
+
+// CheckCompatibility samples about maxKeys keys of each database. SCAN returns keys in hash table order, so the sample
+// is random. It reads them to detect the web framework, again to classify them with its profile, and a third time if
+// the survey proposes other settings.
 func CheckCompatibility(
 	ctx context.Context, from []URL, o profile.Options, maxKeys int,
 ) (CompatibilityReport, error) {
-	sources := clientOptions(from...)
-	report, votes := CompatibilityReport{Unsupported: map[string]int64{}}, map[string]int{}
-	classifier, err := profile.New(o)
+	s := sampler{clientOptions(from...), maxKeys}
+	ranking, err := s.detectFrameworks(ctx, o)
 	if err != nil {
-		return report, err
+		return CompatibilityReport{}, err
 	}
-	if _, err := sampleKeys(ctx, sources, maxKeys, func(b *keyToImport, v keyspace.Value) {
-		if p := classifier.DetectProfile(b.name, profile.ContentFromValue(v)); p != nil {
-			votes[p.Name]++
-		}
-	}); err != nil {
-		return report, err
+	var others []string
+	if len(ranking) > 0 {
+		o.Framework, others = ranking[0], ranking[1:]
 	}
-	if ranking := slices.SortedFunc(maps.Keys(votes), func(a, b string) int {
-		return cmp.Or(votes[b]-votes[a], cmp.Compare(a, b))
-	}); len(ranking) > 0 {
-		o.Framework, report.OtherProfiles = ranking[0], ranking[1:]
+	report, err := s.classify(ctx, o)
+	if p := report.Survey.Proposal; p != nil && err == nil {
+		report, err = s.classify(ctx, profile.Options{
+			Framework: p.Framework, Source: p.Profile, UserField: p.UserField, Patterns: p.SessionPatterns,
+		})
+		report.Survey.Proposal = p
 	}
-	if classifier, err = profile.New(o); err != nil {
-		return report, err
-	}
-	omitted, err := sampleKeys(ctx, sources, maxKeys,
-		func(b *keyToImport, v keyspace.Value) { report.addSampledKey(classifier, b, v) })
-	report.Profile = classifier.Profile()
-	report.TooLarge = omitted.TooLarge
-	report.OtherTypes = omitted.OtherTypes
-	report.Sampled += omitted.TooLarge + omitted.OtherTypes
-	for i := 0; i < len(sources) && err == nil; i++ {
-		err = addServerStats(ctx, &report, sources, i)
+	report.OtherProfiles, report.Unsupported = others, map[string]int64{}
+	for i := 0; i < len(s.sources) && err == nil; i++ {
+		err = addServerStats(ctx, &report, s.sources, i)
 	}
 	report.MemoryBytes = int64(float64(report.MemoryBytes) * float64(report.Keys) / float64(max(report.Sampled, 1)))
 	return report, err
 }
 
-func sampleKeys(
-	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*keyToImport, keyspace.Value),
-) (Summary, error) {
+// sampler reads about maxKeys keys of each source.
+type sampler struct {
+	sources []*goredis.Options
+	maxKeys int
+}
+
+// detectFrameworks returns the built-in profiles that keys match, the most frequent first.
+func (s sampler) detectFrameworks(ctx context.Context, o profile.Options) ([]string, error) {
+	classifier, err := profile.New(o)
+	if err != nil {
+		return nil, err
+	}
+	votes := map[string]int{}
+	_, err = s.visitKeys(ctx, func(b *keyToImport, v keyspace.Value) {
+		if p := classifier.DetectProfile(b.name, profile.ContentFromValue(v)); p != nil {
+			votes[p.Name]++
+		}
+	})
+	return slices.SortedFunc(maps.Keys(votes), func(a, b string) int {
+		return cmp.Or(votes[b]-votes[a], cmp.Compare(a, b))
+	}), err
+}
+
+// classify returns the parts of a report that depend on the settings.
+func (s sampler) classify(ctx context.Context, o profile.Options) (report CompatibilityReport, err error) {
+	classifier, err := profile.New(o)
+	if err != nil {
+		return report, err
+	}
+	sample, err := survey.New(ctx, o, surveyBytes)
+	if err != nil {
+		return report, err
+	}
+	omitted, err := s.visitKeys(ctx, func(b *keyToImport, v keyspace.Value) {
+		report.addSampledKey(classifier, b, v)
+		sample.Add(b.name, func() (keyspace.Value, bool) { return v, !b.value.expiry.IsZero() })
+	})
+	report.Profile, report.Survey = classifier.Profile(), sample.Report()
+	if report.WithUser > 0 {
+		report.Survey.Proposal = nil // the survey decodes fewer values
+	}
+	report.TooLarge, report.OtherTypes = omitted.TooLarge, omitted.OtherTypes
+	report.Sampled += omitted.TooLarge + omitted.OtherTypes
+	return report, err
+}
+
+func (s sampler) visitKeys(ctx context.Context, visit func(*keyToImport, keyspace.Value)) (Summary, error) {
 	var r importRun
-	for _, o := range from {
+	for _, o := range s.sources {
 		r.from = newSourceClient(o)
-		err := r.sampleDatabase(ctx, maxKeys, visit)
+		err := r.sampleDatabase(ctx, s.maxKeys, visit)
 		r.from.Close()
 		if err != nil {
 			return r.summary, fmt.Errorf("read Redis at %s: %w", o.Addr, err)

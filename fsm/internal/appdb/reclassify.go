@@ -43,6 +43,7 @@ type KeyInfo struct {
 	Value      keyspace.Value
 	Owner      string // "" = none
 	Unreadable bool
+	HasTTL     bool
 }
 
 // keysPerPage bounds how long ScanKeys holds the state's lock.
@@ -57,7 +58,10 @@ func (t *Table) ScanKeys(a *Application, db int, cursor uint64) (keys []string, 
 // KeyInfo reads a key. The Value is nil if the key does not exist.
 func (t *Table) KeyInfo(a *Application, db int, name string) KeyInfo {
 	k := database{t.newView(a), db}.lookup(name)
-	return KeyInfo{DB: db, Name: name, IsSession: k.isSession, Value: k.Value, Owner: k.owner, Unreadable: k.unreadable}
+	return KeyInfo{
+		DB: db, Name: name, IsSession: k.isSession, Value: k.Value, Owner: k.owner, Unreadable: k.unreadable,
+		HasTTL: k.ExpireAt != 0,
+	}
 }
 
 // ConvertToSessionOperation returns the operation that makes the key a session, owned by the user that hint

@@ -1,5 +1,6 @@
 name: aspnet
 title: ASP.NET Core
+untested: true
 keys: ["{id:uuid}"]
 type: hash
 markers: [absexp, sldexp, "data=\x02*"] # the revision of the session format

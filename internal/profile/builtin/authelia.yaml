@@ -1,5 +1,6 @@
 name: authelia
 title: Authelia
+untested: true
 keys: ["authelia-session:{id:32:any}"]
 encodings: [text]
 opaque: true

@@ -1,5 +1,6 @@
 name: beaker
 title: Beaker
+untested: true
 keys: ["beaker_cache:{id:32}:session"]
 encodings: [pickle base64 pickle, pickle base64 json, pickle]
 markers: [_creation_time]

@@ -1,5 +1,6 @@
 name: codeigniter
 title: CodeIgniter with Shield
+untested: true
 keys: ["*ci_session:{id:16+}"]
 encodings: [php, igbinary, php-session]
 markers: [__ci_last_regenerate]

@@ -1,5 +1,6 @@
 name: flask-pickle
 title: Flask-Session before 0.7 with Flask-Login
+untested: true
 keys: ["session:{id:16+}"]
 encodings: [pickle]
 markers: [_permanent|_fresh]

@@ -1,5 +1,6 @@
 name: lua-resty-session
 title: OpenResty with lua-resty-session
+untested: true
 keys: ["session:{id:43}"]
 encodings: [text]
 opaque: true

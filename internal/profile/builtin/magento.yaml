@@ -1,5 +1,6 @@
 name: magento
 title: Magento or OpenMage
+untested: true
 keys: ["sess_{id:26}", "sess_{id:32}"]
 type: hash
 nested:

@@ -1,5 +1,6 @@
 name: mod-auth-openidc
 title: Apache with mod_auth_openidc
+untested: true
 ambiguous_keys: ["s:{id:43}"]
 encodings: [text]
 markers: [".=eyJ*..*.*.*"] # a JWE with direct encryption

@@ -1,5 +1,6 @@
 name: moodle
 title: Moodle 4.5 or later
+untested: true
 ambiguous_keys: ["*session_{id:26}", "*session_{id:32}"]
 type: hash
 nested: {userid: [php, igbinary, json]}

@@ -1,5 +1,6 @@
 name: nextcloud
 title: Nextcloud
+untested: true
 keys: ["PHPREDIS_SESSION:{id:16+}"]
 encodings: [php, igbinary, php-session]
 markers: [encrypted_session_data]

@@ -1,5 +1,6 @@
 name: redisson-tomcat
 title: Tomcat with Redisson's session manager
+untested: true
 keys: ["*redisson:tomcat_session:{id:32}"]
 type: hash
 opaque: true

@@ -1,5 +1,6 @@
 name: redmine
 title: Redmine
+untested: true
 keys: ["*:2::{id:64}"]
 encodings: [rails-cache]
 markers: [tk]

@@ -1,5 +1,6 @@
 name: starsessions
 title: Starlette or FastAPI with starsessions
+untested: true
 keys: ["starsessions.{id:16+}"]
 encodings: [json]
 markers: [__metadata__]

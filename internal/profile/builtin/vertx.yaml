@@ -1,5 +1,6 @@
 name: vertx
 title: Vert.x Web
+untested: true
 keys: ["{id:32:hex}"]
 encodings: [text]
 markers: [".=\0\0\0 *io.vertx.ext.web.*"] # the length of the id, and the class that holds the user
