@@ -21,6 +21,8 @@
 //
 // TestLogins_LogoutAndRevokeHold drives whole login stacks and generates docs/tested-applications.md.
 //
+// TestProposals_MakeUsersKnownAndARevokeHolds runs the command that is proposed for stacks without a built-in profile.
+//
 // TestSentinel_ClientsFailOver drives Redis client libraries in Sentinel mode; sentinel_test.go has their protocol.
 //
 // scripts/ci-deps installs the libraries in pinned versions outside of the tree. The tests need -tags integration.

@@ -150,6 +150,13 @@ func TestCommands(t *testing.T) {
 			requests: `PATCH /v1/applications/shop {"eviction":"anonymous","framework":"express","max_memory_bytes":0,` +
 				`"policy":"application","profile":"","realm":"","scripts":true,"session_patterns":[],"user_field":""}`,
 		},
+		{
+			line: `app set shop --profile {"name":"a","keys":["a{id}"],"type":"hash"}`,
+			requests: `PATCH /v1/applications/shop {"eviction":"noeviction","framework":"",` +
+				`"max_memory_bytes":67108864,"policy":"application",` +
+				`"profile":"{\"name\":\"a\",\"keys\":[\"a{id}\"],\"type\":\"hash\"}","realm":"","scripts":false,` +
+				`"session_patterns":["sess:{id}"],"user_field":""}`,
+		},
 		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.3 KiB of 64 MiB"}},
 		{line: "app show shop", out: []string{
 			"session patterns  sess:{id}", "scripts           false", "max memory        64 MiB", "2.3 KiB of 64 MiB",

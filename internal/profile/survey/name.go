@@ -13,6 +13,7 @@ const minIDBytes, maxIDBytes = 16, 256
 
 var (
 	uuidSyntax    = regexp.MustCompile(`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	urlEscape     = regexp.MustCompile(`%[0-9A-F]{2}`) // stands for punctuation
 	hexSyntax     = regexp.MustCompile(`^[0-9a-f]+$`)
 	plainIDSyntax = regexp.MustCompile(`^[A-Za-z0-9_,=+/-]+$`) // what {id} matches
 	// printableSyntax is the text that a pattern may have around its id.
@@ -29,8 +30,8 @@ type frame struct {
 // span is a part of a name.
 type span struct{ start, end int }
 
-// variableSpans returns the parts of a name that are not words, at most one between two colons. user, if it is not
-// empty, is such a part even if it is a word.
+// variableSpans returns the parts of a name that are not words, at most one between two colons. user counts as
+// variable even if it is a word, where it precedes such a part or a colon.
 func variableSpans(name, user string) (spans []span) {
 	start := 0
 	for segment := range strings.SplitSeq(name, ":") {
@@ -44,17 +45,21 @@ func variableSpans(name, user string) (spans []span) {
 
 // variableSpan strips the words from both ends of a segment.
 func variableSpan(segment, user string) (s span, ok bool) {
-	tokens := tokenSyntax.FindAllStringIndex(segment, -1)
+	tokens := tokenSyntax.FindAllStringIndex(urlEscape.ReplaceAllString(segment, "%%%"), -1)
 	first, last := len(tokens), -1
 	uuid := uuidSyntax.FindStringIndex(segment)
 	for i, t := range tokens {
 		isInUUID := uuid != nil && t[0] < uuid[1] && t[1] > uuid[0]
-		if token := segment[t[0]:t[1]]; isInUUID || !isWord(token) || token == user {
+		if isInUUID || !isWord(segment[t[0]:t[1]]) {
 			first, last = min(first, i), i
 		}
 	}
 	if user != "" && segment == user {
 		return span{0, len(segment)}, true
+	}
+	if first > 0 && segment[tokens[first-1][0]:tokens[first-1][1]] == user {
+		first--
+		last = max(last, first)
 	}
 	if last < 0 {
 		return s, false
@@ -67,7 +72,7 @@ func variableSpan(segment, user string) (s span, ok bool) {
 }
 
 // isIDByte reports whether c is punctuation that random ids contain.
-func isIDByte(c byte) bool { return strings.IndexByte("_-,=+/", c) >= 0 }
+func isIDByte(c byte) bool { return strings.IndexByte("_-,=+/%", c) >= 0 }
 
 // idStart moves the start of an id to the left, over the tokens that may belong to it.
 func idStart(segment string, before [][]int, start int) int {
@@ -146,31 +151,52 @@ func firstWord(name string) string {
 
 // idStats describes the ids of a shape. The zero value has seen none.
 type idStats struct {
-	notUUID, notHex, notPlain bool
+	count, minLength, maxLength int
+	notUUID, notHex, notPlain   bool
 }
 
-func (s *idStats) add(id string) {
-	s.notUUID = s.notUUID || uuidSyntax.FindString(id) != id
-	s.notHex = s.notHex || !hexSyntax.MatchString(id)
-	s.notPlain = s.notPlain || !plainIDSyntax.MatchString(id)
+func statsOf(id string) idStats {
+	return idStats{
+		count: 1, minLength: len(id), maxLength: len(id), notUUID: uuidSyntax.FindString(id) != id,
+		notHex: !hexSyntax.MatchString(id), notPlain: !plainIDSyntax.MatchString(id),
+	}
 }
 
-// pattern returns the session key pattern of a frame. After a prefix it accepts ids of other lengths, because a
-// session that matches no pattern cannot be revoked.
+func (s idStats) plus(other idStats) idStats {
+	if s.count == 0 {
+		return other
+	}
+	return idStats{
+		count: s.count + other.count, minLength: min(s.minLength, other.minLength),
+		maxLength: max(s.maxLength, other.maxLength),
+		notUUID:   s.notUUID || other.notUUID, notHex: s.notHex || other.notHex, notPlain: s.notPlain || other.notPlain,
+	}
+}
+
+// Some libraries print a random number without its leading zeros, so that one id in 16 is shorter.
+const (
+	lengthSlack          = 4   // by how much an id may be shorter than those of the sample
+	minIDsForExactLength = 100 // a sample of this size has such an id with a probability of 99.8 %
+)
+
+// pattern returns the session key pattern of a frame. It errs on the side of matching, because a session that matches
+// no pattern cannot be revoked.
 func (f frame) pattern(ids idStats) string {
 	var id string
 	switch {
 	case !ids.notUUID:
 		id = "uuid"
-	case f.bareLength > 0 && !ids.notHex:
-		id = fmt.Sprintf("%d:hex", f.bareLength)
-	case f.bareLength > 0:
-		id = fmt.Sprint(f.bareLength)
-	default:
+	case f.bareLength == 0:
 		id = fmt.Sprintf("%d+", minIDBytes)
+	case ids.minLength == ids.maxLength && ids.count >= minIDsForExactLength:
+		id = fmt.Sprint(ids.minLength)
+	default:
+		id = fmt.Sprintf("%d+", max(ids.minLength-lengthSlack, minIDBytes))
 	}
 	if ids.notPlain {
 		id += ":any"
+	} else if f.bareLength > 0 && !ids.notHex {
+		id += ":hex"
 	}
 	pattern := f.prefix + "{id:" + id + "}" + f.suffix
 	if f.anyStart {

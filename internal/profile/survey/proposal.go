@@ -20,9 +20,17 @@ import (
 var (
 	sessionWord = regexp.MustCompile(`sess|^(?:sid|ssn)$`)
 	loginWord   = regexp.MustCompile(`^(?:auth.*|login|tokens?|tickets?|sso)$`)
-	otherWord   = regexp.MustCompile(`^(?:cache|jobs?|tasks?|queues?|locks?|results?|orders?|carts?|messages?)$`)
+	otherWord   = regexp.MustCompile(`^(?:jobs?|tasks?|queues?|locks?|results?|orders?|carts?|messages?)$`)
 	// A one-time secret names a user, but is no login.
 	oneTimeWord = regexp.MustCompile(`^(?:reset|verif.*|invit.*|confirm.*|csrf|otp|codes?)$`)
+)
+
+// How surely the keys of a shape are sessions.
+const (
+	byTTL = 1 + iota
+	byLoginWord
+	byBuiltinProfile
+	bySessionWord
 )
 
 // sessionRank returns how surely the keys of a shape are sessions, or 0 if they are probably something else. A field
@@ -34,15 +42,15 @@ func (h *shape) sessionRank() int {
 	case h.glob != "" || hasWord(words, oneTimeWord):
 		return 0
 	case hasWord(words, sessionWord):
-		return 4
+		return bySessionWord
 	case len(ranked) == 0:
 		return 0
 	case ranked[0].framework != "":
-		return 3
+		return byBuiltinProfile
 	case hasWord(words, loginWord):
-		return 2
+		return byLoginWord
 	case h.withoutTTL == 0 && !hasWord(words, otherWord) && ranked[0].rank > rankWholeValue:
-		return 1
+		return byTTL
 	}
 	return 0
 }
@@ -58,10 +66,15 @@ func (s *Survey) propose(shapes []*shape) *session.ProfileProposal {
 		sessionRank int
 	}
 	var candidates []candidate
+	// Next to keys that are named as sessions, other keys with a TTL and a user are a cache.
+	minRank := byTTL
+	if slices.ContainsFunc(shapes, func(h *shape) bool { return h.sessionRank() == bySessionWord }) {
+		minRank = byLoginWord
+	}
 	for _, h := range shapes {
 		rank := h.sessionRank()
 		for _, found := range h.rankedFindings() {
-			if rank > 0 {
+			if rank >= minRank {
 				candidates = append(candidates, candidate{found, h, rank})
 			}
 		}

@@ -11,11 +11,11 @@ import (
 
 func (h *shape) pattern() string { return cmp.Or(h.glob, h.frame.pattern(h.ids)) }
 
-// mergedShapes returns the shapes, the largest first. A random id that starts or ends like a word has given its key a
-// shape of its own, which joins the one that it belongs to.
+// mergedShapes returns the shapes, the largest first. A random id that starts or ends like a word, or a bare one of
+// another length, has given its key a shape of its own, which joins the one that it belongs to.
 func (s *Survey) mergedShapes() (merged []*shape) {
 	all := slices.SortedFunc(maps.Values(s.shapes), func(a, b *shape) int {
-		return cmp.Or(len(a.prefix+a.suffix)-len(b.prefix+b.suffix), cmp.Compare(a.firstName, b.firstName))
+		return cmp.Or(len(a.prefix+a.suffix)-len(b.prefix+b.suffix), b.keys-a.keys, cmp.Compare(a.firstName, b.firstName))
 	})
 	for _, h := range all {
 		if i := slices.IndexFunc(merged, func(other *shape) bool { return other.includes(h) }); i >= 0 {
@@ -28,9 +28,16 @@ func (s *Survey) mergedShapes() (merged []*shape) {
 	return merged
 }
 
-// includes reports whether the keys of other look like those of h, except that words were found in their ids.
+// includes reports whether the keys of other look like those of h, apart from accidents of their ids.
 func (h *shape) includes(other *shape) bool {
-	if h.glob != "" || other.glob != "" || len(h.firstName) != len(other.firstName) || other.keys > h.keys {
+	if h.glob != "" || other.glob != "" || other.keys > h.keys {
+		return false
+	}
+	if h.prefix == other.prefix && h.suffix == other.suffix && h.anyStart == other.anyStart {
+		difference := h.bareLength - other.bareLength
+		return max(difference, -difference) <= lengthSlack && h.commonFormat() == other.commonFormat()
+	}
+	if len(h.firstName) != len(other.firstName) {
 		return false
 	}
 	id, hasPrefix := strings.CutPrefix(other.firstName, h.prefix)
@@ -55,6 +62,9 @@ func (h *shape) withCounts(other *shape) *shape {
 // with returns a copy of h that also has the keys and findings of other.
 func (h *shape) with(other *shape) *shape {
 	sum := h.withCounts(other)
+	if h.prefix == other.prefix && h.suffix == other.suffix {
+		sum.ids = h.ids.plus(other.ids)
+	}
 	sum.findings = maps.Clone(other.findings)
 	maps.Copy(sum.findings, h.findings)
 	return sum

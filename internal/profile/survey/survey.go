@@ -129,7 +129,7 @@ func (s *Survey) Add(name string, read func() (value keyspace.Value, hasTTL bool
 	s.shapes[h.shapeKey] = h
 	s.keys++
 	h.keys++
-	h.ids.add(id)
+	h.ids = h.ids.plus(statsOf(id))
 	if _, isSession := s.current.MatchSessionKey(name); isSession {
 		h.sessions++
 	}

@@ -96,10 +96,12 @@ func TestSurvey_FindsThePattern(t *testing.T) {
 		"session:Zk3v9QpX7sLm2RtB.0a1B2c3D":       "session:{id:16+:any}",
 		"session:violet:" + hexID:                 "session:{id:16+:any}",
 		"session:violet-" + hexID:                 "session:{id:16+}",
+		"violet_app_session_" + hexID:             "violet_app_session_{id:16+}",
 		"user:violet:session:" + hexID:            "*:session:{id:16+}",
 		"shop_9f8e7d6c:session:" + hexID:          "*:session:{id:16+}",
-		hexID:                                     "{id:32:hex}",
-		"Zk3v9QpX7sLm2RtB0a1B":                    "{id:20}",
+		hexID:                                     "{id:28+:hex}",
+		"Zk3v9QpX7sLm2RtB0a1B":                    "{id:16+}",
+		"app-cache:!%40app%2Fjar:" + uuidID:       "app-cache:!%40app%2Fjar:{id:uuid}",
 		"session:qwhzkvnrtplmxbcdfgjsyaeiouqwhzk": "session:{id:16+}",
 	} {
 		keys := []key{text(name, `{"user_id":"violet"}`)}
@@ -147,6 +149,29 @@ func TestSurvey_CoversEveryEncodingOfAShape(t *testing.T) {
 	keys := []key{text("session:1"+hexID, `{"user_id":1}`), text("session:2"+hexID, compressed(`{"user_id":2}`))}
 	if p := surveyOf(t, profile.Options{}, keys...).Proposal; fmt.Sprint(usersUnder(t, p, keys)) != "[1 2]" {
 		t.Errorf("got %+v, want both users", p)
+	}
+}
+
+func TestSurvey_FixesTheLengthOfBareIDsOnlyIfItIsConstant(t *testing.T) {
+	t.Parallel()
+	for format, want := range map[string]string{"%016x%016x": "{id:32:hex}", "%x%016x": "{id:25+:hex}"} {
+		random := rand.New(rand.NewPCG(1, 2))
+		var keys []key
+		for range 300 {
+			keys = append(keys, text(fmt.Sprintf(format, random.Uint64(), random.Uint64()), `{"user_id":1}`))
+		}
+		p := surveyOf(t, profile.Options{}, keys...).Proposal
+		if len(usersUnder(t, p, keys)) != len(keys) || p.Pattern != want {
+			t.Errorf("%s: got %+v, want the pattern %s", format, p, want)
+		}
+	}
+}
+
+func TestSurvey_DoesNotTakeACacheForEncryptedSessions(t *testing.T) {
+	t.Parallel()
+	cached, encrypted := text("cache:"+hexID, `{"user_id":1}`), text("session:"+hexID, "\xf3\x01\x9a")
+	if p := surveyOf(t, profile.Options{}, cached, encrypted).Proposal; p != nil {
+		t.Errorf("got %+v", p)
 	}
 }
 
