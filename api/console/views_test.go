@@ -217,6 +217,12 @@ func TestApplications(t *testing.T) {
 		t.Errorf("without anonymous sessions: got %q", got)
 	}
 	b.get("/user?name=shop/42").want(t, http.StatusOK, "<h1>shop/42</h1>", "Revoke all sessions")
+
+	if _, err := nodetest.Exec(h.service, made.Key, "set", "sess:Zk3v9QpX7sLm2RtB", "{}"); err != nil {
+		t.Fatal(err)
+	}
+	b.get("/application?name=shop").want(t, http.StatusOK,
+		"<dt>Sessions without a TTL</dt><dd>1</dd>", "<code>hydrastore policy set application --idle-timeout 720h</code>")
 }
 
 // The page reports the failure tolerance and unreachable servers.

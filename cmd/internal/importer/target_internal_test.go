@@ -11,6 +11,7 @@ import (
 func TestDecide(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_800_000_000, 0)
+	var never time.Time
 	later := func(minutes int) time.Time { return now.Add(time.Duration(minutes) * time.Minute) }
 	one := func(end time.Time) redisValue { return redisValue{kind: keyspace.TypeString, digest: 1, expiry: end} }
 	two := func(end time.Time) redisValue { return redisValue{kind: keyspace.TypeString, digest: 2, expiry: end} }
@@ -29,7 +30,7 @@ func TestDecide(t *testing.T) {
 		"changed here":                      {new(one(later(5))), one(later(9)), two(later(20)), actionNone, changedInTarget},
 		"logged out here":                   {new(one(later(5))), one(later(9)), redisValue{}, actionNone, endedInTarget},
 		"timed out here, but used in Redis": {new(one(later(-5))), one(later(9)), redisValue{}, actionCreate, inSync},
-		"without a TTL, logged out here":    {new(one(time.Time{})), one(time.Time{}), redisValue{}, actionNone, endedInTarget},
+		"no TTL, logged out here":           {new(one(never)), one(never), redisValue{}, actionNone, endedInTarget},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

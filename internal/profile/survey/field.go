@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/profile/payload"
 )
 
@@ -67,6 +68,8 @@ func rankField(f payload.Field) int {
 	switch {
 	case f.Text == "" || f.Text == "0" || len(f.Text) > maxUserBytes || !isText:
 		return 0
+	case pathBytes(f) > contract.MaxUserFieldBytes:
+		return 0
 	case len(f.Path) == 0 && wholeUserID.MatchString(f.Text):
 		return rankWholeValue
 	}
@@ -94,6 +97,14 @@ func rankField(f payload.Field) int {
 	return 0
 }
 
+// pathBytes returns at least the length of a field's path.
+func pathBytes(f payload.Field) (n int) {
+	for _, step := range f.Path {
+		n += len(step.Name) + len("[].")
+	}
+	return n
+}
+
 func isNumber(word string) bool { return word[0] <= '9' }
 
 // unsafeInPath matches the characters of a name that have a meaning in a path, or that a terminal might interpret.
@@ -109,7 +120,7 @@ func pathName(name string) string {
 		}
 		return "\x00"
 	})
-	if strings.Contains(name, "@") && strings.Index(name, "@") > 0 { // an address
+	if strings.Index(name, "@") > 0 { // an address
 		return "*"
 	}
 	name = unsafeInPath.ReplaceAllString(name, "*")

@@ -24,6 +24,8 @@ const (
 	MaxValueBytes = 256 << 10
 	// valueBudget bounds the decoding of one value to a few milliseconds.
 	valueBudget = 2 << 20
+	// pathByteCost is charged for each byte of a field's path, which regular expressions examine.
+	pathByteCost = 16
 	// maxReadsPerShape finds the user even if only one session in a hundred has one.
 	maxReadsPerShape = 500
 	// maxReadsWithoutID suffices to show the format of keys that are no sessions.
@@ -192,7 +194,8 @@ func (s *Survey) examine(e example, id string) (format, []*finding) {
 	}
 	var findings []*finding
 	for _, field := range layout.Fields {
-		if s.ctx.Err() != nil {
+		s.remaining -= pathBytes(field) * pathByteCost
+		if s.Exhausted() {
 			break
 		}
 		if rank := rankField(field); rank > 0 && field.Text != id {

@@ -185,6 +185,7 @@ func TestSurvey_ProposesNothingWithoutEvidence(t *testing.T) {
 		"no user":           {key: text("session:"+hexID, `{"user_id":null,"cart":[1]}`)},
 		"an encrypted one":  {key: text("session:"+hexID, "\xf3\x01\x9a\x77 no format")},
 		"a pending login":   {key: text("session:"+hexID, `{"pending_user_id":42}`)},
+		"too long a path":   {key: text("session:"+hexID, `{"`+strings.Repeat("a_", 125)+`":{"user_id":42}}`)},
 		"no random id":      {key: text("session:daily_login_counts", user)},
 		"a lasting record":  {key: key{"invoice:" + uuidID, keyspace.String(user), true}},
 		"a job":             {key: text("celery-task-meta-"+uuidID, user)},
@@ -237,6 +238,8 @@ func TestSurvey_StopsReadingAtItsLimits(t *testing.T) {
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	bomb := keyspace.String(compressed(`{"a":"` + strings.Repeat("x", 4<<20) + `"}`))
+	longName := `{"` + strings.Repeat("a_", 120) + `":`
+	longPaths := keyspace.String(strings.Repeat(longName, 5) + "[" + strings.Repeat("1,", 99) + "1]}}}}}")
 	for title, c := range map[string]struct {
 		ctx       context.Context
 		budget    int
@@ -245,6 +248,7 @@ func TestSurvey_StopsReadingAtItsLimits(t *testing.T) {
 	}{
 		"values of one shape": {t.Context(), ample, keyspace.String("x"), 500},
 		"the budget":          {t.Context(), 8 << 20, bomb, 4},
+		"long paths":          {t.Context(), 8 << 20, longPaths, 4},
 		"the time":            {canceled, ample, bomb, 0},
 	} {
 		s, err := survey.New(c.ctx, profile.Options{}, c.budget)
