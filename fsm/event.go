@@ -16,6 +16,10 @@ const (
 	EventKeyRotated    EventKind = "key_rotated"    // a session has a new key
 	// EventLoginAfterRevoke: see session.EventLoginAfterRevoke.
 	EventLoginAfterRevoke EventKind = "login_after_revoke"
+	// EventWriteSuppressed: see session.EventWriteSuppressed, and Reason.
+	EventWriteSuppressed EventKind = "write_suppressed"
+	// EventAnonymousEvicted: an application's anonymous session was evicted. Its creation and other ends have no event.
+	EventAnonymousEvicted EventKind = "anonymous_session_evicted"
 	// EventReauthenticated is a rotation in which the user authenticated again; see Method.
 	EventReauthenticated     EventKind = "reauthenticated"
 	EventDeviceBound         EventKind = "device_bound"          // a session was bound to a device
@@ -47,8 +51,15 @@ const (
 	EventBackupStarted   EventKind = "backup_started"
 )
 
+// The Reason of EventWriteSuppressed.
+const (
+	SuppressedAfterLogout     = "logout"
+	SuppressedAfterRevocation = "revocation"
+)
+
 // Event is an effect of an entry, for the audit log. It depends only on the log, so an entry's events and their order
-// are the same on every node and in every replay. It contains no key or password, and no hash of one.
+// are the same on every node and in every replay. It contains no key, key name or password, and no hash that could
+// confirm a guess of one.
 type Event struct {
 	Kind EventKind
 
@@ -59,9 +70,11 @@ type Event struct {
 	Policy  string
 	// Application is the application that stores the session; "" = a native session. The audit log omits it.
 	Application string
-	Address     netip.Addr // client address of the login or login attempt
-	UserAgent   string
-	Version     uint64 // the user's or policy's version after the change, or the new format level
+	// KeyFingerprint identifies the name of an application's session key: see AppSettings.KeyFingerprint.
+	KeyFingerprint uint64
+	Address        netip.Addr // client address of the login or login attempt
+	UserAgent      string
+	Version        uint64 // the user's or policy's version after the change, or the new format level
 
 	// The authentication method of a login or reauthentication: "password", "directory", "oidc", "trusted", "application"
 	// if an application's session value names the user, or "delegation" for a delegated session.
@@ -69,10 +82,11 @@ type Event struct {
 	Label     string          // the user's name for the session
 	Parent    session.ID      // of a delegated session
 	Cause     SessionEndCause // why the session or sessions ended
-	Reason    string          // why a login was rejected, or how the second factors changed
+	Reason    string          // why a login was rejected or a write suppressed, or how the second factors changed
 	Field     string          // the field that Reason refers to
 	Permanent bool            // the session, or the sessions revoked together, are permanent
-	// Count is the number of sessions revoked or migrated, or of failed logins reported together.
+	// Count is the number of sessions revoked or migrated, or of failed logins reported together. For a suppressed write or
+	// an anonymous eviction, it is the number of earlier ones that have no event.
 	Count  uint64
 	Users  uint64 // accounts migrated
 	Origin string // the source of an import

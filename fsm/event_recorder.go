@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -154,7 +155,7 @@ func (s *state) emitSessionEvent(slot sessionSlot, e Event) {
 	e.Permanent = r.isPermanent()
 	e.Label, e.Parent = relations.label, relations.parent
 	if a := s.applicationOf(r); a != nil {
-		e.Application = a.Settings().Name
+		e.Application, e.KeyFingerprint = a.Settings().Name, appdb.Fingerprint(r.key)
 	}
 	s.events.add(e)
 }

@@ -66,7 +66,9 @@ var commandEvents = map[string][]fsm.EventKind{
 	},
 	"declare_keys":       {fsm.EventLogin, fsm.EventSessionEnded},
 	"delete_application": {fsm.EventApplicationDeleted, fsm.EventUserDeleted},
-	"transact":           {fsm.EventLogin, fsm.EventKeyRotated, fsm.EventSessionEnded},
+	"transact": {
+		fsm.EventLogin, fsm.EventKeyRotated, fsm.EventSessionEnded, fsm.EventWriteSuppressed, fsm.EventAnonymousEvicted,
+	},
 	"classify":           {fsm.EventApplicationChanged},
 	"import_keys":        nil, // plain keys are not sessions
 	"delegate_session":   {fsm.EventLogin},

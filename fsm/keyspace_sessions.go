@@ -179,14 +179,14 @@ func (k sessionKeys) Update(ref appdb.SessionRef, c appdb.Content) {
 	s.recordTouchAt(slot, false, c.Timer.UsedMS)
 	s.timers.unschedule(slot)
 	isRenamed := s.sessions.at(slot).key != c.Key
+	if isRenamed && !s.isAnonymous(s.sessions.at(slot)) { // with the old key, which this event ends
+		s.emitSessionEvent(slot, Event{Kind: EventKeyRotated})
+	}
 	if isRenamed {
 		s.sessions.replaceKey(slot, c.Key)
 	}
 	k.Rewrite(ref, c)
 	s.timers.schedule(slot)
-	if isRenamed && !s.isAnonymous(s.sessions.at(slot)) {
-		s.emitSessionEvent(slot, Event{Kind: EventKeyRotated})
-	}
 }
 
 func (k sessionKeys) Rewrite(ref appdb.SessionRef, c appdb.Content) {
@@ -239,6 +239,21 @@ func (k sessionKeys) RemoveEnded(ref appdb.SessionRef) { k.s.removeEndedSession(
 
 func (k sessionKeys) ReportLoginAfterRevoke(ref appdb.SessionRef) {
 	k.s.emitSessionEvent(sessionSlot(ref), Event{Kind: EventLoginAfterRevoke})
+}
+
+func (k sessionKeys) ReportSuppressedWrite(r appdb.Report) {
+	reason := SuppressedAfterLogout
+	if r.Banned {
+		reason = SuppressedAfterRevocation
+	}
+	k.s.events.add(Event{
+		Kind: EventWriteSuppressed, User: r.User, Application: r.Application, KeyFingerprint: r.KeyFingerprint,
+		Reason: reason, Count: r.Omitted,
+	})
+}
+
+func (k sessionKeys) ReportEviction(ref appdb.SessionRef, r appdb.Report) {
+	k.s.emitSessionEvent(sessionSlot(ref), Event{Kind: EventAnonymousEvicted, Count: r.Omitted})
 }
 
 // putValue compresses and stores the value of a session key. The arena accounts for appdb.ValueBytes.

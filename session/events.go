@@ -19,6 +19,9 @@ const (
 	// EventLoginAfterRevoke follows the login of an application's user within five minutes of a revocation. It often means
 	// that a remember-me cookie has undone the revocation.
 	EventLoginAfterRevoke EventKind = "login_after_revoke"
+	// EventWriteSuppressed reports that an application wrote the session of a user after its logout or revocation. The
+	// write was acknowledged, but not stored. User is empty if the value names none.
+	EventWriteSuppressed EventKind = "write_suppressed"
 	// EventReauthenticated is a rotation in which the user authenticated again.
 	EventReauthenticated EventKind = "reauthenticated"
 	EventSessionEnded    EventKind = "session_ended"

@@ -5,16 +5,24 @@ import (
 	"time"
 )
 
+// KeyFingerprint identifies the name of an application's session key in the audit log, as 16 hex digits. It is derived
+// with a secret of the application, so it reveals nothing about the name.
+type KeyFingerprint string
+
+// MaxKeyFingerprints bounds HistoryQuery.Keys.
+const MaxKeyFingerprints = 64
+
 // HistoryQuery selects events of the audit log. Fields combine with "and", and zero fields match every event. An event
 // of the kind "gap" reports missing lines, and matches any user, session and kind.
 type HistoryQuery struct {
 	User    string
 	Session ID
-	Kind    EventKind // an event of docs/audit.md
-	Since   time.Time // inclusive
-	Until   time.Time // exclusive
-	Before  string    // HistoryPage.Next of an earlier response; "" = start with the newest
-	Limit   int       // 0 = DefaultPageSize
+	Keys    []KeyFingerprint // any of them; see SessionLookup
+	Kind    EventKind        // an event of docs/audit.md
+	Since   time.Time        // inclusive
+	Until   time.Time        // exclusive
+	Before  string           // HistoryPage.Next of an earlier response; "" = start with the newest
+	Limit   int              // 0 = DefaultPageSize
 }
 
 // HistoryPage is one page of events of the audit log.

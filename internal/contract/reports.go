@@ -2,6 +2,7 @@ package contract
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -24,6 +25,11 @@ func AuditEventKinds() []session.EventKind {
 		"policy_created", "policy_changed", "policy_deleted", "application_created", "application_changed",
 		"application_deleted", "limits_changed", "unlocked", "second_factor_changed", "format_level_raised",
 		"backup_started", "import_begun", "user_imported", "session_imported", "import_finished", "import_dropped",
-		"cluster_closed", "cluster_moved", "cluster_opened", "gap",
+		"cluster_closed", "cluster_moved", "cluster_opened", "write_suppressed", "anonymous_session_evicted", "gap",
 	}
+}
+
+// FormatKeyFingerprint returns a fingerprint of the state machine as the audit log has it.
+func FormatKeyFingerprint(fingerprint uint64) session.KeyFingerprint {
+	return session.KeyFingerprint(fmt.Sprintf("%016x", fingerprint))
 }

@@ -52,6 +52,9 @@ func (s *ReportService) History(
 	if q.Kind != "" && !slices.Contains(contract.AuditEventKinds(), q.Kind) {
 		return session.HistoryPage{}, session.Invalid("event", "must be an event of the audit log, such as login")
 	}
+	if len(q.Keys) > session.MaxKeyFingerprints {
+		return session.HistoryPage{}, session.TooLarge("key", "must be at most %d", session.MaxKeyFingerprints)
+	}
 	if q.User != "" {
 		if q.User, err = username.FoldOwner(q.User); err != nil {
 			return session.HistoryPage{}, err

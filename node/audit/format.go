@@ -22,6 +22,14 @@ func (l MatchedLine) Description() string {
 		return describeLoginFailure(l.Line)
 	case fsm.EventLoginAfterRevoke:
 		return "logged in right after a revocation, possibly by a remember-me cookie"
+	case fsm.EventWriteSuppressed:
+		return "stays logged out: " + l.Actor + " saved the session again after its " + l.Reason +
+			", and that write was not stored" + describeOmitted(l.Line)
+	case fsm.EventAnonymousEvicted:
+		return "an anonymous session was evicted, at the application's memory quota or a session limit" +
+			describeOmitted(l.Line)
+	case fsm.EventSessionImported:
+		return "the session was restored from a backup, or migrated from another cluster"
 	case fsm.EventKeyRotated:
 		return "got a new key for the session"
 	case fsm.EventDeviceBound:
@@ -57,6 +65,14 @@ func (l MatchedLine) Description() string {
 		text += fmt.Sprintf(", %s: %v", name, l.Changes[name].To)
 	}
 	return text + describeActor(l.Line)
+}
+
+// describeOmitted mentions the earlier events of the line's kind that exceeded their allowance.
+func describeOmitted(l Line) string {
+	if l.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (earlier events of this kind in the application that have no line: %d)", l.Count)
 }
 
 // describeActor names the actor, unless that is the line's own user.

@@ -50,7 +50,9 @@ func ReadHistory(
 		before = until
 	}
 	r := &reverseLogReader{
-		query:  Query{User: q.User, Session: formatID(q.Session), Event: string(q.Kind), From: q.Since, Until: q.Until},
+		query: Query{
+			User: q.User, Session: formatID(q.Session), Keys: q.Keys, Event: string(q.Kind), From: q.Since, Until: q.Until,
+		},
 		before: before, limit: q.Limit, deadline: time.Now().Add(historyTimeBudget), buffer: make([]byte, historyBlock),
 		offset: offset,
 	}
@@ -100,6 +102,12 @@ type reverseLogReader struct {
 func (q Query) searchTerms() [][]byte {
 	text := `"event":`
 	switch {
+	case len(q.Keys) > 0:
+		terms := [][]byte{[]byte(text + `"` + gapEvent)}
+		for _, key := range q.Keys {
+			terms = append(terms, []byte(`"key_fingerprint":"`+key))
+		}
+		return terms
 	case q.Session != "":
 		text = `"session_id":"` + q.Session
 	case q.User != "":

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,23 +24,24 @@ type Line struct {
 
 	ClusterTime string `json:"cluster_time,omitempty"` // only if it differs from Time
 
-	User      string `json:"user,omitempty"`
-	SessionID string `json:"session_id,omitempty"`
-	Number    uint64 `json:"number,omitempty"`
-	Policy    string `json:"policy,omitempty"`
-	ClientIP  string `json:"client_ip,omitempty"`
-	UserAgent string `json:"user_agent,omitempty"`
-	Method    string `json:"method,omitempty"`
-	Label     string `json:"label,omitempty"`
-	ParentID  string `json:"parent_id,omitempty"`
-	Cause     string `json:"cause,omitempty"`
-	Reason    string `json:"reason,omitempty"`
-	Field     string `json:"field,omitempty"`
-	Permanent bool   `json:"permanent,omitempty"`
-	Count     uint64 `json:"count,omitempty"`
-	Users     uint64 `json:"users,omitempty"`
-	Origin    string `json:"origin,omitempty"`
-	Version   uint64 `json:"version,omitempty"`
+	User           string                 `json:"user,omitempty"`
+	SessionID      string                 `json:"session_id,omitempty"`
+	Number         uint64                 `json:"number,omitempty"`
+	KeyFingerprint session.KeyFingerprint `json:"key_fingerprint,omitempty"`
+	Policy         string                 `json:"policy,omitempty"`
+	ClientIP       string                 `json:"client_ip,omitempty"`
+	UserAgent      string                 `json:"user_agent,omitempty"`
+	Method         string                 `json:"method,omitempty"`
+	Label          string                 `json:"label,omitempty"`
+	ParentID       string                 `json:"parent_id,omitempty"`
+	Cause          string                 `json:"cause,omitempty"`
+	Reason         string                 `json:"reason,omitempty"`
+	Field          string                 `json:"field,omitempty"`
+	Permanent      bool                   `json:"permanent,omitempty"`
+	Count          uint64                 `json:"count,omitempty"`
+	Users          uint64                 `json:"users,omitempty"`
+	Origin         string                 `json:"origin,omitempty"`
+	Version        uint64                 `json:"version,omitempty"`
 
 	PasswordChanged bool                   `json:"password_changed,omitempty"`
 	Changes         map[string]fieldChange `json:"changes,omitempty"`
@@ -93,6 +95,9 @@ func newLine(it queueItem, position int, e fsm.Event) Line {
 		Origin: e.Origin, Version: e.Version, PasswordChanged: e.PasswordChanged,
 		Actor: e.Actor.User, ActorSessionID: formatID(e.Actor.Session), ActorIP: formatAddress(e.Actor.Address),
 		System: e.Actor.System,
+	}
+	if e.KeyFingerprint != 0 {
+		l.KeyFingerprint = contract.FormatKeyFingerprint(e.KeyFingerprint)
 	}
 	if e.Cause != 0 {
 		l.Cause = e.Cause.String()

@@ -19,18 +19,20 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Query selects audit lines. Zero fields match everything. Lines that report missing lines (gaps) always match within
 // the time range, because the missing lines might have matched.
 type Query struct {
-	User    string     // folded, as in the audit log
-	Session string     // the log's id
-	Event   string     // the kind of event
-	Address netip.Addr // matches the address of the session's client or of the actor
-	From    time.Time  // inclusive
-	Until   time.Time  // exclusive
-	Limit   int        // keep only this many of the newest lines
+	User    string                   // folded, as in the audit log
+	Session string                   // the log's id
+	Keys    []session.KeyFingerprint // any of them
+	Event   string                   // the kind of event
+	Address netip.Addr               // matches the address of the session's client or of the actor
+	From    time.Time                // inclusive
+	Until   time.Time                // exclusive
+	Limit   int                      // keep only this many of the newest lines
 }
 
 // MatchedLine is a line that a query selects.
@@ -213,9 +215,10 @@ func (q Query) matches(l Line) bool {
 	from := q.Address.String()
 	userMatches := q.User == "" || l.User == q.User
 	sessionMatches := q.Session == "" || l.SessionID == q.Session
+	keyMatches := len(q.Keys) == 0 || slices.Contains(q.Keys, l.KeyFingerprint)
 	eventMatches := q.Event == "" || l.Event == q.Event
 	addressMatches := !q.Address.IsValid() || l.ClientIP == from || l.ActorIP == from
-	return userMatches && sessionMatches && eventMatches && addressMatches
+	return userMatches && sessionMatches && keyMatches && eventMatches && addressMatches
 }
 
 // endsSessions reports whether a line records an account change that ends the user's sessions. The lines for those

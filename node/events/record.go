@@ -17,7 +17,7 @@ func subscribableEventKinds() []fsm.EventKind {
 	return []fsm.EventKind{
 		fsm.EventLogin, fsm.EventLoginRepeated, fsm.EventKeyRotated, fsm.EventReauthenticated, fsm.EventSessionEnded,
 		fsm.EventUserSessionsRevoked, fsm.EventUserCreated, fsm.EventUserChanged, fsm.EventUserDeleted,
-		fsm.EventLoginAfterRevoke,
+		fsm.EventLoginAfterRevoke, fsm.EventWriteSuppressed,
 	}
 }
 

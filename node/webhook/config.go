@@ -45,7 +45,7 @@ func AllEventKinds() []session.EventKind {
 	return []session.EventKind{
 		session.EventLogin, session.EventLoginRepeated, session.EventKeyRotated, session.EventReauthenticated,
 		session.EventSessionEnded, session.EventUserSessionsRevoked, session.EventUserCreated, session.EventUserChanged,
-		session.EventUserDeleted, session.EventLoginAfterRevoke,
+		session.EventUserDeleted, session.EventLoginAfterRevoke, session.EventWriteSuppressed,
 	}
 }
 

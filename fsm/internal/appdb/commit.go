@@ -5,7 +5,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // commit applies the overlay to the state. After an error no key of the transaction has changed.
@@ -78,8 +77,8 @@ func (o *overlay) commitKey(k *txKey) {
 	if k.endsRequest {
 		t.updateTombstone(o.app, k.hash, (*tombstone).countAnonymousSessionSave)
 	}
-	if k.suppressed {
-		t.countIncident(o.app, session.IncidentStaleWrite, "", 1)
+	if k.suppressed != nil {
+		o.reportSuppressedWrite(k)
 	}
 	if o.mustRecordAccess(k) {
 		t.sessions.RecordAccess(k.session.ref, t.env.ClockMS)

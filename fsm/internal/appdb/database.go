@@ -60,7 +60,7 @@ func (d database) Put(key string, e keyspace.Entry) {
 	hasHint := hint != nil && k.isSelectable()
 	switch {
 	case hasHint && d.isStaleWrite(k, hint):
-		k.suppressed = true
+		k.suppressed = &suppressedWrite{user: hint.Owner, banned: d.isBanned(k, hint.Owner, hint.Unreadable)}
 		return
 	case hasHint && !hint.Partial:
 		k.setOwner(hint)
@@ -112,7 +112,7 @@ func (d database) Rename(from, to string) {
 
 // Notify implements keyspace.Tx.
 func (d database) Notify(class keyspace.NotifyClass, name, key string) {
-	if d.db < keyspace.Databases && d.app.isNotifyEnabled(class) && !d.lookup(key).suppressed {
+	if d.db < keyspace.Databases && d.app.isNotifyEnabled(class) && d.lookup(key).suppressed == nil {
 		d.charge(eventCost + 4*keyspace.CopyCost(len(key))) // two channels, each built and copied
 		d.events = append(d.events, event{class: class, name: name, db: d.db, key: key})
 	}

@@ -105,7 +105,7 @@ func (o *overlay) dryRun() (out DryRunResult) {
 
 // concernsTombstone reports whether a commit would change the key's tombstone, or count a write that it has suppressed.
 func (k *txKey) concernsTombstone() bool {
-	return k.suppressed || k.readUpdatesTombstone() || (k.endsRequest && k.tombstone != nil)
+	return k.suppressed != nil || k.readUpdatesTombstone() || (k.endsRequest && k.tombstone != nil)
 }
 
 // writeKeepsOwnerAndTTL reports whether a write leaves the owner and TTL of a session as they are. TTLs of a minute or

@@ -32,7 +32,11 @@ type keyID struct {
 // isSelectable reports whether clients can select the key's database.
 func (id keyID) isSelectable() bool { return id.db < keyspace.Databases }
 
-func (id keyID) fingerprint() uint64 { return binary.LittleEndian.Uint64(id.hash[:]) }
+func (id keyID) fingerprint() uint64 { return Fingerprint(id.hash) }
+
+// Fingerprint abbreviates the hash of a key. It is the same in all databases, and without the application's salt it
+// says nothing about the name.
+func Fingerprint(hash session.KeyHash) uint64 { return binary.LittleEndian.Uint64(hash[:]) }
 
 // namedKey is a key with its name.
 type namedKey struct {
@@ -48,5 +52,5 @@ func (s *Settings) key(db int, name string) namedKey {
 	return namedKey{keyID: keyID{db: db, hash: hash}, name: name}
 }
 
-// KeyFingerprint abbreviates the name of a key as in fsmpb.LoadedSession.
+// KeyFingerprint returns the Fingerprint of a name, as in events and fsmpb.LoadedSession.
 func (s *Settings) KeyFingerprint(name string) uint64 { return s.key(0, name).fingerprint() }

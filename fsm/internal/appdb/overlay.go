@@ -86,8 +86,8 @@ type txKey struct {
 	endsRequest   bool     // see tombstone.countAnonymousSessionSave
 	revokedOwners []string // banned by a revoked session that awaits removal
 	tombstone     *tombstone
-	suppressed    bool   // the tombstone has suppressed a write
-	blob          []byte // the encoded value, during commit
+	suppressed    *suppressedWrite // nil = none
+	blob          []byte           // the encoded value, during commit
 }
 
 // hasUnknownOwner reports whether the user would be unknown if this content were copied to a session key. That is so

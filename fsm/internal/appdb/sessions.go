@@ -52,6 +52,10 @@ type Sessions interface {
 	RemoveEnded(SessionRef)
 	// ReportLoginAfterRevoke emits the event for the first session of a user who was just revoked.
 	ReportLoginAfterRevoke(SessionRef)
+	// ReportSuppressedWrite emits the event for a write that a tombstone or a ban has suppressed.
+	ReportSuppressedWrite(Report)
+	// ReportEviction emits the event for an anonymous session that is being evicted.
+	ReportEviction(SessionRef, Report)
 	// NextVersion returns a number that is higher than all that it has returned.
 	NextVersion() uint64
 }
@@ -173,6 +177,7 @@ func (t *Table) SessionEnded(s Session, end End) {
 	case EndIdle, EndAbsolute:
 		t.notifyRemoval(app, key, keyspace.ClassExpired)
 	case EndEvicted:
+		t.reportEviction(s)
 		t.notifyRemoval(app, key, keyspace.ClassEvicted)
 	default:
 		t.notifyRemoval(app, key, keyspace.ClassGeneric)
