@@ -126,6 +126,9 @@ func accessRules() map[string]accessRule {
 		"POST /v1/applications":             adminWith(`{"name":"new"}`),
 		"PATCH /v1/applications/:name":      {bearer: "admin", target: "/v1/applications/shop", body: `{}`},
 		"POST /v1/applications/:name/keys":  {bearer: "admin", target: "/v1/applications/shop/keys"},
+		"POST /v1/applications/:name/lookup": {
+			bearer: read.bearer, target: "/v1/applications/shop/lookup", body: `{"cookie":"sess:0123456789abcdef"}`,
+		},
 
 		"GET /v1/cluster": read, "GET /v1/cluster/backup": {bearer: "backup admin delegated-backup"},
 		"POST /v1/cluster/leader": admin, "POST /v1/cluster/reseal": admin, "DELETE /v1/cluster/members/:id": admin,
@@ -161,7 +164,13 @@ func accessRules() map[string]accessRule {
 		"GET /console/application": {
 			consoleCookie: consoleKeys, target: "/console/application?name=shop", admitted: succeeded,
 		},
-		"GET /console/end":          {consoleCookie: consoleRevokers, target: "/console/end?user=other"},
+		"GET /console/end": {consoleCookie: consoleRevokers, target: "/console/end?user=other"},
+		"GET /console/application/find": {
+			consoleCookie: consoleKeys, target: "/console/application/find?name=shop", admitted: succeeded,
+		},
+		"POST /console/application/find": {
+			consoleCookie: consoleKeys, body: "name=shop&cookie=sess:0123456789abcdef", admitted: succeeded,
+		},
 		"GET /console/applications": viewer, "GET /console/policies": viewer, "GET /console/policy": viewer,
 		"GET /console/activity": viewer, "GET /console/cluster": viewer,
 		"POST /console/end":    {consoleCookie: consoleRevokers, body: "user=other"},

@@ -1231,6 +1231,39 @@ paths:
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
+  /v1/applications/{name}/lookup:
+    parameters:
+      - $ref: "#/components/parameters/ApplicationName"
+    post:
+      operationId: findApplicationSession
+      tags: [applications]
+      summary: Find an application's session by its cookie
+      description: |
+        It changes nothing. The cookie is in the body because it opens the session. The response contains neither the
+        cookie, nor the name or a value of a key. The history is that of the receiving node's audit log.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CookieQuery"}
+      responses:
+        "200":
+          description: The stored keys, if any, and their events.
+          headers:
+            Hydrastore-Index: {$ref: "#/components/headers/Index"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SessionLookup"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "415": {$ref: "#/components/responses/UnsupportedMediaType"}
+        "503": {$ref: "#/components/responses/NotDone"}
+        "504": {$ref: "#/components/responses/Unknown"}
+        default: {$ref: "#/components/responses/AnyProblem"}
+
   /v1/applications/{name}/keys:
     parameters:
       - $ref: "#/components/parameters/ApplicationName"
@@ -2156,7 +2189,7 @@ components:
           type: string
           enum:
             [login, login_repeated, login_after_revoke, key_rotated, reauthenticated, session_ended,
-             user_sessions_revoked, user_created, user_changed, user_deleted,
+             user_sessions_revoked, user_created, user_changed, user_deleted, write_suppressed,
              reset, session, ready]
         time: {type: string, format: date-time, description: "The log's time, which never decreases."}
         user: {type: string, description: The affected user. Empty for an anonymous session.}
@@ -2674,6 +2707,48 @@ components:
         detail: {type: string, description: "A command's name or a key class; never a key or value."}
         count: {type: integer, format: int64}
         last_at: {type: string, format: date-time}
+    CookieQuery:
+      type: object
+      additionalProperties: false
+      required: [cookie]
+      properties:
+        cookie:
+          type: string
+          description: |
+            The value of the cookie as a browser has it, `NAME=VALUE`, a `Cookie` header, the id, or the name of the
+            key. At most 8 KiB.
+        cursor: {type: string, description: The `next_cursor` of an earlier response's history.}
+    SessionLookup:
+      type: object
+      required: [profile, keys, key_fingerprints, history]
+      properties:
+        profile: {type: string, description: The name of the application's profile. Empty if it has none yet.}
+        keys:
+          type: array
+          items: {$ref: "#/components/schemas/StoredKey"}
+          description: Empty if the session has ended or never existed.
+        key_fingerprints:
+          type: array
+          items: {type: string}
+          description: The values of `key_fingerprint` for which the audit log was searched.
+        history: {$ref: "#/components/schemas/History"}
+    StoredKey:
+      type: object
+      required: [database, unreadable, type, bytes, fields]
+      properties:
+        database: {type: integer}
+        session_id: {type: string, description: Absent for a plain key.}
+        user: {type: string, description: Absent if the session has none.}
+        unreadable: {type: boolean, description: True if the profile cannot read the value.}
+        type: {type: string, description: The Redis type.}
+        bytes: {type: integer, description: "The length of the value, or of all its elements."}
+        ttl_s: {type: integer, format: int64, description: Absent if the key has no TTL.}
+        fields:
+          type: array
+          items: {type: string}
+          description: |
+            The names of at most 100 members of a session's value, two levels deep. `*` replaces a part that looks like
+            an id or an address.
     ApplicationPage:
       type: object
       required: [items]

@@ -19,6 +19,9 @@ func (c *Client) Activity(ctx context.Context, options ...Option) (session.Activ
 func (c *Client) History(
 	ctx context.Context, q session.HistoryQuery, options ...Option,
 ) (session.HistoryPage, error) {
+	if len(q.Keys) > 0 {
+		return session.HistoryPage{}, session.Invalid("keys", "are not supported here: use FindApplicationSession")
+	}
 	r := c.newRequest(http.MethodGet, userPath(q.User)+"/history", options)
 	if !q.Session.IsZero() {
 		r.setQuery("session_id", q.Session.String())

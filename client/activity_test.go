@@ -91,7 +91,7 @@ func TestHistory(t *testing.T) {
 	t.Cleanup(audited.Close)
 	root = newClient(t, client.Config{Addresses: []string{audited.URL}, Key: admin})
 	got, err := root.History(t.Context(), q)
-	if err != nil || !reflect.DeepEqual(got, node.history) || node.query != q {
+	if err != nil || !reflect.DeepEqual(got, node.history) || !reflect.DeepEqual(node.query, q) {
 		t.Errorf("query %+v\ngot %+v, %v\nwant %+v", node.query, got, err, node.history)
 	}
 }

@@ -61,6 +61,18 @@ func (c *Client) IssueApplicationKey(
 	return c.fetchApplicationWithKey(ctx, c.newRequest(http.MethodPost, applicationPath(name)+"/keys", options))
 }
 
+// FindApplicationSession describes the session that an application's cookie stands for, and returns a page of its
+// events from the audit log of the responding node.
+func (c *Client) FindApplicationSession(
+	ctx context.Context, q session.CookieQuery, options ...Option,
+) (session.SessionLookup, session.HistoryPage, error) {
+	r := c.newRequest(http.MethodPost, applicationPath(q.Application)+"/lookup", options).markRetryable()
+	body := apiv1.CookieQuery{Cookie: q.Cookie, Cursor: q.Before}
+	model, _, err := fetchAndDecode[apiv1.SessionLookup](ctx, c, r.withJSONBody(body))
+	found, history := model.ToDomain()
+	return found, history, err
+}
+
 // DeleteApplication revokes an application's keys and sessions and deletes it.
 func (c *Client) DeleteApplication(ctx context.Context, name string, options ...Option) (session.RevokeResult, error) {
 	return fetchResult(ctx, c, c.newRequest(http.MethodDelete, applicationPath(name), options), apiv1.Revoked.ToDomain)

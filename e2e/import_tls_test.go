@@ -38,7 +38,8 @@ func TestImport_TrustsTheGivenCAs(t *testing.T) {
 	var target string
 	testutil.Eventually(t, "the application", func() error {
 		done := command{args: words("app add shop --socket " + node.dir + "/operator.sock")}.run(t)
-		if target = strings.TrimSpace(done.stdout); done.code != 0 {
+		target = strings.TrimSpace(done.stdout)
+		if done.code != 0 {
 			return errors.New(done.stderr)
 		}
 		return nil

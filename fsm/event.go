@@ -85,8 +85,8 @@ type Event struct {
 	Reason    string          // why a login was rejected or a write suppressed, or how the second factors changed
 	Field     string          // the field that Reason refers to
 	Permanent bool            // the session, or the sessions revoked together, are permanent
-	// Count is the number of sessions revoked or migrated, or of failed logins reported together. For a suppressed write or
-	// an anonymous eviction, it is the number of earlier ones that have no event.
+	// Count is the number of sessions revoked or migrated, or of failed logins reported together. For a suppressed write
+	// or an anonymous eviction, it is the number of earlier ones that have no event.
 	Count  uint64
 	Users  uint64 // accounts migrated
 	Origin string // the source of an import

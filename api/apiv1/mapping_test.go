@@ -110,4 +110,6 @@ func TestMappings_KeepEveryField(t *testing.T) {
 	roundTrip(t, apiv1.ClusterStatus.ToDomain, apiv1.FromClusterStatus)
 	roundTrip(t, apiv1.MigrationStep.ToDomain, apiv1.FromMigrationStep)
 	roundTrip(t, apiv1.History.ToDomain, apiv1.FromHistory)
+	same := func(m apiv1.SessionLookup) apiv1.SessionLookup { return m }
+	roundTrip(t, same, func(m apiv1.SessionLookup) apiv1.SessionLookup { return apiv1.FromSessionLookup(m.ToDomain()) })
 }

@@ -422,6 +422,16 @@ type ClusterStatus struct {
 // Consistency defines model for Consistency.
 type Consistency string
 
+// CookieQuery defines model for CookieQuery.
+type CookieQuery struct {
+	// Cookie The value of the cookie as a browser has it, `NAME=VALUE`, a `Cookie` header, the id, or the name of the
+	// key. At most 8 KiB.
+	Cookie string `json:"cookie"`
+
+	// Cursor The `next_cursor` of an earlier response's history.
+	Cursor string `json:"cursor,omitempty,omitzero"`
+}
+
 // Credentials defines model for Credentials.
 type Credentials struct {
 	// Code A TOTP code or a recovery code; each is accepted once. Without it, a user who needs a second factor gets 401
@@ -1276,6 +1286,20 @@ type Session struct {
 	UserAgent string `json:"user_agent,omitempty,omitzero"`
 }
 
+// SessionLookup defines model for SessionLookup.
+type SessionLookup struct {
+	History History `json:"history"`
+
+	// KeyFingerprints The values of `key_fingerprint` for which the audit log was searched.
+	KeyFingerprints []string `json:"key_fingerprints"`
+
+	// Keys Empty if the session has ended or never existed.
+	Keys []StoredKey `json:"keys"`
+
+	// Profile The name of the application's profile. Empty if it has none yet.
+	Profile string `json:"profile"`
+}
+
 // SessionPage defines model for SessionPage.
 type SessionPage struct {
 	Items []Session `json:"items"`
@@ -1310,6 +1334,32 @@ type ShedRequests struct {
 // Sites The hosts for which a service may perform trusted logins, in lower case and without a port; at most 64. Empty or
 // omitted means none. A session at the login host opens all registered sites.
 type Sites = []string
+
+// StoredKey defines model for StoredKey.
+type StoredKey struct {
+	// Bytes The length of the value, or of all its elements.
+	Bytes    int `json:"bytes"`
+	Database int `json:"database"`
+
+	// Fields The names of at most 100 members of a session's value, two levels deep. `*` replaces a part that looks like
+	// an id or an address.
+	Fields []string `json:"fields"`
+
+	// SessionID Absent for a plain key.
+	SessionID session.ID `json:"session_id,omitempty,omitzero"`
+
+	// TTLS Absent if the key has no TTL.
+	TTLS int64 `json:"ttl_s,omitempty,omitzero"`
+
+	// Type The Redis type.
+	Type string `json:"type"`
+
+	// Unreadable True if the profile cannot read the value.
+	Unreadable bool `json:"unreadable"`
+
+	// User Absent if the session has none.
+	User string `json:"user,omitempty,omitzero"`
+}
 
 // Unlocked defines model for Unlocked.
 type Unlocked struct {
@@ -2040,6 +2090,9 @@ type UpdateApplicationJSONRequestBody = ApplicationChange
 
 // UpdateApplicationApplicationMergePatchPlusJSONRequestBody defines body for UpdateApplication for application/merge-patch+json ContentType.
 type UpdateApplicationApplicationMergePatchPlusJSONRequestBody = ApplicationChange
+
+// FindApplicationSessionJSONRequestBody defines body for FindApplicationSession for application/json ContentType.
+type FindApplicationSessionJSONRequestBody = CookieQuery
 
 // TransferLeadershipJSONRequestBody defines body for TransferLeadership for application/json ContentType.
 type TransferLeadershipJSONRequestBody = LeaderTransfer

@@ -23,6 +23,7 @@ actions:
   - {target: $.components.schemas.Incident.properties.kind, update: {x-go-type: session.IncidentKind}}
   - {target: $.components.schemas.HistoryEvent.properties.event, update: {x-go-type: session.EventKind}}
   - {target: $.components.schemas.Session.properties.id, update: {x-go-type: session.ID}}
+  - {target: $.components.schemas.StoredKey.properties.session_id, update: {x-go-type: session.ID}}
   - target: $.components.schemas['Session','LoginRequest','HistoryEvent'].properties['parent_id','revoke_session_id','session_id']
     update: {x-go-type: session.ID}
   - target: $.components.schemas.*.properties['client_ip','actor_ip']

@@ -46,6 +46,7 @@ type formField struct {
 	Type                     string // of the HTML input; "" = text. With Options, "checkbox" or "" for a select.
 	Autocomplete             string // "" = off
 	Required                 bool
+	Secret                   bool // its value is never sent back, although it is no password
 	Options                  []formOption
 }
 
@@ -100,10 +101,10 @@ func (c *console) actionPage(a action) pageSpec {
 	}
 }
 
-// restoreInput puts the submitted values back into the form, except passwords.
+// restoreInput puts the submitted values back into the form, except secrets.
 func (v *formView) restoreInput(submitted url.Values) {
 	for i, f := range v.Fields {
-		if f.Type != "password" {
+		if f.Type != "password" && !f.Secret {
 			f.Value = submitted.Get(f.Name)
 			v.Fields[i] = f.withChosen(submitted[f.Name]...)
 		}

@@ -297,11 +297,11 @@ func TestConsole_ShowsOnlyUsableControls(t *testing.T) {
 	admin.submit("/groups", "Add group", url.Values{"groups": {"ops"}, "user": {"ada"}})
 	admin.submit("/applications", "Add application", url.Values{"name": {"shop"}})
 	for role, want := range map[session.Role]string{
-		session.RoleReadOnly: "/end", // of their own sessions
-		session.RoleHelpDesk: "/end /user/unlock",
-		session.RoleAdmin: "/application/add /application/delete /application/edit /application/key /end /group/add " +
-			"/group/remove /policy /policy/add /user/add /user/delete /user/disable /user/edit /user/password " +
-			"/user/reset-factors /user/unlock",
+		session.RoleReadOnly: "/application/find /end", // the latter for their own sessions
+		session.RoleHelpDesk: "/application/find /end /user/unlock",
+		session.RoleAdmin: "/application/add /application/delete /application/edit /application/find /application/key " +
+			"/end /group/add /group/remove /policy /policy/add /user/add /user/delete /user/disable /user/edit " +
+			"/user/password /user/reset-factors /user/unlock",
 	} {
 		h.addUser(string(role), role)
 		b, seen, forms := h.browserOf(string(role)), map[string]bool{}, map[string]bool{}

@@ -17,8 +17,9 @@ const pageKey = "key"
 // applicationView is the template data for an application's page.
 type applicationView struct {
 	applicationRow
-	Keys  []sessionRow
-	Ended int // keys that a form has just revoked
+	Keys      []sessionRow
+	Incidents []applicationIncidentRow
+	Ended     int // keys that a form has just revoked
 }
 
 // issuedKeyView is the template data for a new key. Both Key and URL are secrets.
@@ -35,6 +36,7 @@ func (c *console) showApplication(ctx context.Context, req *adminRequest) (any, 
 	view := applicationView{applicationRow: applicationRow{a, displayTime{a.CreatedAt, req.admin.At}}, Ended: req.ended()}
 	account, err := c.loadUserSessions(ctx, req, a.Name)
 	view.Keys = account.Keys
+	view.Incidents = newIncidentRows(a, req.admin.At)
 	return view, err
 }
 
@@ -42,6 +44,7 @@ func (c *console) applicationActions() []action {
 	return []action{
 		{"/application/add", contract.ScopeAdmin, addApplicationForm, c.addApplication},
 		{"/application/edit", contract.ScopeAdmin, c.editApplicationForm, c.editApplication},
+		{"/application/find", contract.ScopeRead, c.findSessionForm, c.findSession},
 		{"/application/key", contract.ScopeAdmin, c.issueKeyForm, c.issueKey},
 		{"/application/delete", contract.ScopeAdmin, c.deleteApplicationForm, c.deleteApplication},
 	}
@@ -107,7 +110,8 @@ func (c *console) addApplication(ctx context.Context, req *adminRequest) (submit
 }
 
 func showIssuedKey(req *adminRequest, a session.ApplicationWithKey) submitResult {
-	return submitResult{issuedKey: &issuedKeyView{Application: a.Name, Key: a.Key.Reveal(), URL: req.redis.URL(a)}}
+	view := issuedKeyView{Application: a.Name, Key: a.Key.Reveal(), URL: req.redis.URL(a)}
+	return submitResult{page: pageKey, data: view}
 }
 
 // applicationForm returns the application that the request names, and the common part of its forms.

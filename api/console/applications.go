@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"time"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -28,12 +29,17 @@ func (c *console) showApplications(ctx context.Context, req *adminRequest) (any,
 	view := applicationsView{}
 	for _, a := range all {
 		view.Rows = append(view.Rows, applicationRow{a, displayTime{a.CreatedAt, req.admin.At}})
-		for _, in := range a.Usage.Incidents {
-			view.Incidents = append(view.Incidents, applicationIncidentRow{
-				Application: a.Name, Kind: string(in.Kind), Detail: in.Detail, Count: uint64(in.Count),
-				Last: displayTime{in.LastAt, req.admin.At},
-			})
-		}
+		view.Incidents = append(view.Incidents, newIncidentRows(a, req.admin.At)...)
 	}
 	return view, err
+}
+
+func newIncidentRows(a session.Application, now time.Time) (rows []applicationIncidentRow) {
+	for _, in := range a.Usage.Incidents {
+		rows = append(rows, applicationIncidentRow{
+			Application: a.Name, Kind: string(in.Kind), Detail: in.Detail, Count: uint64(in.Count),
+			Last: displayTime{in.LastAt, now},
+		})
+	}
+	return rows
 }

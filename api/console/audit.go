@@ -46,6 +46,9 @@ func (c *console) loadHistory(
 	return view, err
 }
 
+// fieldKey restricts the search in the audit log to a session.KeyFingerprint. It can be repeated.
+const fieldKey = "key"
+
 // auditView is the template data for the search in the audit log.
 type auditView struct {
 	Search, Since, Until string // as in the form
@@ -61,6 +64,9 @@ func (c *console) showAuditLog(ctx context.Context, req *adminRequest) (any, err
 		Kind: session.EventKind(req.form.Get("event")), Kinds: contract.AuditEventKinds(),
 	}
 	query := session.HistoryQuery{Kind: view.Kind}
+	for _, key := range req.form[fieldKey] {
+		query.Keys = append(query.Keys, session.KeyFingerprint(key))
+	}
 	var err error
 	if query.Session, err = session.ParseID(view.Search); err != nil {
 		query.Session, query.User = session.ID{}, view.Search

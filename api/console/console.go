@@ -92,7 +92,9 @@ type pageSpec struct {
 // submitResult is the response to a form that succeeded.
 type submitResult struct {
 	redirectTo string
-	issuedKey  *issuedKeyView // is shown instead of a redirect, so that the key is never part of a URL
+	// page is shown with data instead of a redirect, so that a key or a cookie is never part of a URL.
+	page string
+	data any
 }
 
 // New returns the console as a protocol backed by service. Its login page offers the providers.
@@ -115,7 +117,7 @@ func New(service Service, providers ...*idp.Client) (protocol.Protocol, error) {
 		{name: "cluster", path: Path + "/cluster", show: c.showCluster, noQuorum: true},
 	}
 	p := protocol.Protocol{Name: protocol.ConsoleName, Operations: []string{pageLogin, pageLogout}}
-	names := []string{pageLogin, pageProblem, pageContinue, pageForm, pageKey}
+	names := []string{pageLogin, pageProblem, pageContinue, pageForm, pageKey, pageLookup}
 	for _, one := range pages {
 		names = append(names, one.name)
 	}
@@ -206,10 +208,10 @@ func (c *console) servePage(
 	}
 	if method == http.MethodPost {
 		var result submitResult
-		if result, err = p.submit(ctx, req); err == nil && result.issuedKey == nil {
+		if result, err = p.submit(ctx, req); err == nil && result.page == "" {
 			return redirect(p.name, result.redirectTo), nil
 		}
-		page, data = pageKey, result.issuedKey
+		page, data = result.page, result.data
 	} else {
 		data, err = p.show(ctx, req)
 	}

@@ -38,7 +38,7 @@ func (d templateData) Navigation() (links []navigationLink) {
 	}{
 		{"Sessions", "", []string{"sessions", "session", "end"}}, {"Users", "/users", []string{"users", "user"}},
 		{"Groups", "/groups", []string{"groups", "group"}},
-		{"Applications", "/applications", []string{"applications", "application", pageKey}},
+		{"Applications", "/applications", []string{"applications", "application", pageKey, pageLookup}},
 		{"Policies", "/policies", []string{"policies", "policy"}}, {"Activity", "/activity", []string{"activity"}},
 		{"Audit log", "/audit", []string{"audit"}}, {"Cluster", "/cluster", []string{"cluster"}},
 	} {

@@ -81,6 +81,23 @@ func (h *Handler) issueApplicationKey(c echo.Context, call contract.Call, name s
 	return h.writeIssuedApplication(c, &call, issued)
 }
 
+func (h *Handler) findApplicationSession(c echo.Context, call contract.Call, name string) error {
+	body, err := readJSON[apiv1.CookieQuery](h, c, call)
+	if err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	found, meta, err := h.Service.FindApplicationSession(ctx, call, name, body.Cookie)
+	if err != nil {
+		return err
+	}
+	history, err := h.Service.History(ctx, call, session.HistoryQuery{Keys: found.Fingerprints, Before: body.Cursor})
+	if err != nil {
+		return err
+	}
+	return h.writeOK(c, &call, meta, apiv1.FromSessionLookup(found, history))
+}
+
 func (h *Handler) writeIssuedApplication(c echo.Context, call *contract.Call, a session.ApplicationWithKey) error {
 	setMetaHeaders(c, call, a.ResponseMeta)
 	a.Address = h.RedisEndpoint(c.Request()).URL(a)

@@ -170,6 +170,20 @@ func (h *Handler) serveIssueApplicationKey(c echo.Context) error {
 	return h.issueApplicationKey(c, call, name)
 }
 
+// serveFindApplicationSession binds the parameters of POST /v1/applications/{name}/lookup and calls its handler.
+func (h *Handler) serveFindApplicationSession(c echo.Context) error {
+	b := bind(c)
+	name := b.path("name")
+	if b.err != nil {
+		return b.err
+	}
+	call, err := h.call(c)
+	if err != nil {
+		return err
+	}
+	return h.findApplicationSession(c, call, name)
+}
+
 // serveSurveyApplication binds the parameters of GET /v1/applications/{name}/survey and calls its handler.
 func (h *Handler) serveSurveyApplication(c echo.Context) error {
 	b := bind(c, "consistency", "min_index")
@@ -984,6 +998,7 @@ func (h *Handler) registerOperations(e *echo.Echo) {
 	e.GET("/v1/applications/:name", h.serveGetApplication)
 	e.PATCH("/v1/applications/:name", h.serveUpdateApplication)
 	e.POST("/v1/applications/:name/keys", h.serveIssueApplicationKey)
+	e.POST("/v1/applications/:name/lookup", h.serveFindApplicationSession)
 	e.HEAD("/v1/applications/:name/survey", h.serveSurveyApplication)
 	e.GET("/v1/applications/:name/survey", h.serveSurveyApplication)
 	e.HEAD("/v1/cluster", h.serveClusterStatus)

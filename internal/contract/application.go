@@ -91,6 +91,10 @@ type Applications interface {
 	UpdateApplication(
 		ctx context.Context, c Call, a session.Application,
 	) (session.Application, session.ResponseMeta, error)
+	// FindApplicationSession describes the keys that belong to a cookie; see session.CookieQuery.
+	FindApplicationSession(
+		ctx context.Context, c Call, name, cookie string,
+	) (session.SessionLookup, session.ResponseMeta, error)
 	// IssueApplicationKey issues an additional key. Earlier keys stay valid until they are revoked.
 	IssueApplicationKey(ctx context.Context, c Call, name string) (session.ApplicationWithKey, error)
 	// DeleteApplication revokes all sessions of an application and deletes it.

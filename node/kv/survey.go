@@ -35,7 +35,7 @@ func (s *Service) Survey(ctx context.Context, a session.Application) (session.Ke
 	for db, name := range s.fsm.SampleKeys(a.Name) {
 		sample.Add(name, func() (keyspace.Value, bool) {
 			k := s.fsm.KeyInfo(a.Name, db, name)
-			return k.Value, k.HasTTL
+			return k.Value, k.ExpireAt != 0
 		})
 		keys++
 		if keys == maxSurveyKeys || sample.Exhausted() {

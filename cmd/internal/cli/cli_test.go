@@ -454,7 +454,7 @@ func TestCommands_UsageErrors(t *testing.T) {
 		{
 			line: "session",
 			code: cli.ExitUsage,
-			want: "missing subcommand: hydrastore session delegate|list|reauthenticate|revoke|rotate|show",
+			want: "missing subcommand: hydrastore session delegate|find|list|reauthenticate|revoke|rotate|show",
 		},
 		{line: "session lst", code: cli.ExitUsage, want: `unknown command "hydrastore session lst"; did you mean list?`},
 		{line: "whoami --nope", code: cli.ExitUsage, want: "unknown flag: --nope"},

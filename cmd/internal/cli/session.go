@@ -58,10 +58,11 @@ func (f *sessionFilterFlags) toFilter() (session.Filter, error) {
 }
 
 func (p *Program) sessionCommand() *cobra.Command {
-	c := requireSubcommand(&cobra.Command{Use: "session", Short: "List, show, revoke, rotate and delegate sessions"})
+	c := requireSubcommand(&cobra.Command{Use: "session", Short: "List, show, find, revoke, rotate and delegate sessions"})
 	c.AddCommand(
 		p.sessionListCommand(),
 		p.sessionShowCommand(),
+		p.sessionFindCommand(),
 		p.sessionRevokeCommand(),
 		p.sessionRotateCommand(),
 		p.sessionReauthenticateCommand(),

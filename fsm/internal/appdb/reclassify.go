@@ -40,10 +40,11 @@ type KeyInfo struct {
 	DB         int
 	Name       string
 	IsSession  bool
+	Session    session.ID // zero for a plain key
+	ExpireAt   int64      // as in keyspace.Entry
 	Value      keyspace.Value
 	Owner      string // "" = none
 	Unreadable bool
-	HasTTL     bool
 }
 
 // keysPerPage bounds how long ScanKeys holds the state's lock.
@@ -58,10 +59,14 @@ func (t *Table) ScanKeys(a *Application, db int, cursor uint64) (keys []string, 
 // KeyInfo reads a key. The Value is nil if the key does not exist.
 func (t *Table) KeyInfo(a *Application, db int, name string) KeyInfo {
 	k := database{t.newView(a), db}.lookup(name)
-	return KeyInfo{
+	info := KeyInfo{
 		DB: db, Name: name, IsSession: k.isSession, Value: k.Value, Owner: k.owner, Unreadable: k.unreadable,
-		HasTTL: k.ExpireAt != 0,
+		ExpireAt: k.ExpireAt,
 	}
+	if k.session != nil {
+		info.Session = k.session.timers.ID
+	}
+	return info
 }
 
 // ConvertToSessionOperation returns the operation that makes the key a session, owned by the user that hint
