@@ -19,6 +19,8 @@
 // The applications of TestFrameworks also keep their caches, rate limits, locks and queues at REDIS_URL. Each has its
 // own routes and a scenario, which runs with the same expectations over Redis and over Hydrastore.
 //
+// TestQueues does the same for the libraries that need streams or bit fields.
+//
 // TestLogins_LogoutAndRevokeHold drives whole login stacks and generates docs/tested-applications.md.
 //
 // TestProposals_MakeUsersKnownAndARevokeHolds runs the command that is proposed for stacks without a built-in profile.

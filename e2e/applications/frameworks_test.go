@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -145,15 +143,7 @@ func (a *application) incidents(t *testing.T, urls []string) (others []incident)
 	t.Helper()
 	marker := incident{Kind: "unsupported_command", Detail: "LOLWUT", Count: len(urls)}
 	for _, url := range urls {
-		options, err := goredis.ParseURL(url)
-		if err != nil {
-			t.Fatal(err)
-		}
-		options.Protocol = 2 // no optional commands in the handshake
-		redis := goredis.NewClient(options)
-		err = redis.Do(t.Context(), "lolwut").Err()
-		redis.Close()
-		if err == nil {
+		if connectRedis(t, url).Do(t.Context(), "lolwut").Err() == nil {
 			t.Fatal("LOLWUT is supported: choose another marker")
 		}
 	}

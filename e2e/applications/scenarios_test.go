@@ -190,16 +190,22 @@ func expressScenario(t *testing.T, s *site) {
 	ann.want("GET "+annSocket, `42["message","bob","pong"]`)
 }
 
-// connectSocket opens a socket.io connection by long polling and returns its path. Packets begin with their type:
+// openSocket opens a socket.io transport by long polling and returns its path. Packets begin with their type:
 // 0 = open, 40 = connect, 42 = event (https://socket.io/docs/v4/socket-io-protocol/).
-func connectSocket(b *browser) string {
+func openSocket(b *browser) string {
 	b.t.Helper()
 	path := "/socket.io/?EIO=4&transport=polling"
 	var open struct{ SID string }
 	if err := json.Unmarshal([]byte(b.wantContains("GET "+path, `0{"sid"`)[1:]), &open); err != nil {
 		b.t.Fatal(err)
 	}
-	path += "&sid=" + open.SID
+	return path + "&sid=" + open.SID
+}
+
+// connectSocket is openSocket, followed by a connect.
+func connectSocket(b *browser) string {
+	b.t.Helper()
+	path := openSocket(b)
 	b.want("POST "+path+" 40", "ok")
 	b.wantContains("GET "+path, `40{"sid"`)
 	return path
