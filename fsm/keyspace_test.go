@@ -79,11 +79,13 @@ func TestSnapshot_KeepsKeysThatChangeLater(t *testing.T) {
 	for i := range 8 {
 		a.done(operation("append", sessionKey(1), large))
 		a.done(operation("hset", "h", fmt.Sprint(i), large))
+		a.done(operation("xadd", "events", "*", "field", large))
 	}
 	want, snapshot := snapshotOf(t, a.m), a.m.Snapshot()
 	defer snapshot.Release()
 	a.done(setText(1, strings.ToUpper(large), ""))
 	a.done(operation("hdel", "h", "3"))
+	a.done(operation("xadd", "events", "maxlen", "3", "*", "a", "b"))
 	var got bytes.Buffer
 	if _, err := snapshot.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
 		t.Fatalf("later writes changed the snapshot (%v)", err)

@@ -207,3 +207,14 @@ func TestPipeline_SharesLogEntries(t *testing.T) {
 		}
 	}
 }
+
+// redis-py sends a pipeline as one transaction by default.
+func TestMulti_AddsTenThousandEntriesToAStream(t *testing.T) {
+	t.Parallel()
+	const entries = 10_000
+	w := start(t).open()
+	go w.send("MULTI\r\n" + strings.Repeat("XADD events * item 1234\r\n", entries) + "EXEC\r\nXLEN events\r\n")
+	w.expect("+OK")
+	w.expect(slices.Repeat([]string{"+QUEUED"}, entries)...)
+	w.expect("[…", ":10000")
+}

@@ -94,8 +94,9 @@ func TestCommands_RepliesWithoutReference(t *testing.T) {
 		{"SET k w NX IFEQ v", "-ERR syntax error"},
 		{"DELIFEQ k w", "0"}, {"DELIFEQ k v", "1"}, {"EXISTS k", "0"},
 		{"XADD t * a b", `"1700000000123-0"`}, {"XADD t * a b", `"1700000000123-1"`},
-		{"XINFO STREAM t FULL COUNT 1", `map["length" 2 "last-generated-id" "1700000000123-1" ` +
-			`"max-deleted-entry-id" "0-0" "entries-added" 2 "recorded-first-entry-id" "1700000000123-0" ` +
+		{"XINFO STREAM t FULL COUNT 1", `map["length" 2 "radix-tree-keys" 1 "radix-tree-nodes" 1 ` +
+			`"last-generated-id" "1700000000123-1" "max-deleted-entry-id" "0-0" "entries-added" 2 ` +
+			`"recorded-first-entry-id" "1700000000123-0" ` +
 			`"entries" [["1700000000123-0" ["a" "b"]]] "groups" []]`},
 		{"SET text value", "OK"}, {"MEMORY USAGE text SAMPLES 0", "36"},
 	} {

@@ -117,10 +117,10 @@ func xadd(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	if err := tx.Charge(editCost(v.entries.len(), 1) + CopyCost(streamEntryBytes(a.fields))); err != nil {
+	if err := tx.Charge(streamAppendCost + CopyCost(streamEntryBytes(a.fields))); err != nil {
 		return Reply{}, err
 	}
-	v.entries = v.entries.insert(v.entries.len(), StreamEntryElement(id, a.fields))
+	v.entries = v.entries.append(StreamEntryElement(id, a.fields))
 	v.LastID = id
 	v.EntriesAdded++
 	v, removed, err := a.trim.apply(tx, v)
@@ -151,7 +151,7 @@ func xdel(s keyWithValue[stream], args []string) (Reply, error) {
 			return Reply{}, err
 		}
 		i := v.countBefore(id)
-		if i == v.entries.len() || decodeStreamID(v.entries.at(i)) != id {
+		if i == v.entries.len() || v.entries.idAt(i) != id {
 			continue
 		}
 		indexes = append(indexes, i)
@@ -162,7 +162,8 @@ func xdel(s keyWithValue[stream], args []string) (Reply, error) {
 	if len(indexes) == 0 {
 		return Int(0), nil
 	}
-	if err := s.tx.Charge(sortCost(len(indexes), 0) + editCost(v.entries.len(), len(indexes))); err != nil {
+	mergeCost := editCost(v.entries.len(), 1) // of the newest entries into the tree
+	if err := s.tx.Charge(sortCost(len(indexes), 0) + mergeCost + editCost(v.entries.len(), len(indexes))); err != nil {
 		return Reply{}, err
 	}
 	slices.Sort(indexes)

@@ -32,8 +32,11 @@ func xinfo(tx Tx, args []string) (Reply, error) {
 	default:
 		err = xinfoSyntaxError(args[0])
 	}
+	blocks := Int((v.entries.len() + v.blockLength() - 1) / v.blockLength())
 	info := []Reply{
 		Bulk("length"), Int(v.entries.len()),
+		Bulk("radix-tree-keys"), blocks,
+		Bulk("radix-tree-nodes"), blocks,
 		Bulk("last-generated-id"), v.LastID.reply(),
 		Bulk("max-deleted-entry-id"), v.MaxDeletedID.reply(),
 		Bulk("entries-added"), Int(int64(v.EntriesAdded)),

@@ -2,6 +2,7 @@ package keyspace_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -28,6 +29,38 @@ func TestXtrim_ApproximateRemovesWholeBlocks(t *testing.T) {
 		s.must(t, "XTRIM k "+test.trim)
 		if got := s.must(t, "XLEN k").Int; got != test.wantLeft {
 			t.Errorf("%+v: %d entries are left", test, got)
+		}
+	}
+}
+
+// The entries move from the slice of the newest into the tree, and are removed from both.
+func TestStream_MatchesSlice(t *testing.T) {
+	t.Parallel()
+	s, random := newStore(), rand.New(rand.NewPCG(7, 8))
+	var want []string
+	for step := 1; step < 3000; step++ {
+		id := fmt.Sprint(step, "-0")
+		s.must(t, "XADD k "+id+" a b")
+		want = append(want, id)
+		switch i := random.IntN(len(want)); random.IntN(60) {
+		case 0:
+			s.must(t, "XDEL k "+want[i])
+			want = slices.Delete(want, i, i+1)
+		case 1:
+			s.must(t, "XTRIM k MINID "+want[i])
+			want = want[i:]
+		default:
+			end := i + random.IntN(len(want)-i)
+			var got []string
+			for _, entry := range s.must(t, "XRANGE k "+want[i]+" "+want[end]).Elems {
+				got = append(got, entry.Elems[0].Str)
+			}
+			if !slices.Equal(got, want[i:end+1]) {
+				t.Fatalf("step %d: got %v, want %v", step, got, want[i:end+1])
+			}
+		}
+		if step%50 == 0 {
+			restore(t, s.dbs[0]["k"].Value)
 		}
 	}
 }

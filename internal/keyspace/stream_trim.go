@@ -85,7 +85,7 @@ func (t *streamTrim) apply(m Meter, s stream) (_ stream, removed int, _ error) {
 		removed = s.countBefore(t.minID)
 	}
 	if t.approximate {
-		removed = roundDownToBlocks(s, clampCount(t.maxRemoved(), removed))
+		removed = s.roundDownToBlocks(clampCount(t.maxRemoved(), removed))
 	}
 	if removed == 0 {
 		return s, 0, nil
@@ -93,7 +93,7 @@ func (t *streamTrim) apply(m Meter, s stream) (_ stream, removed int, _ error) {
 	if err := m.Charge(cutEdits * editCost(length, 1)); err != nil {
 		return s, 0, err
 	}
-	s.entries = s.entries.removeSpan(indexSpan{0, removed})
+	s.entries = s.entries.removeOldest(removed)
 	return s, removed, nil
 }
 
@@ -107,15 +107,20 @@ func (t *streamTrim) maxRemoved() int64 {
 	return t.limit
 }
 
-// roundDownToBlocks returns how many of the n oldest entries form whole blocks. The length of a block derives from the
-// average entry, because the shape of the tree differs between replicas.
-func roundDownToBlocks(s stream, n int) int {
+// blockLength returns the entries of a block. It derives from the average entry, because the shape of the tree differs
+// between replicas.
+func (s stream) blockLength() int {
+	return max(1, min(maxTrimBlockEntries, maxTrimBlockBytes*s.entries.len()/max(s.entries.bytes(), 1)))
+}
+
+// roundDownToBlocks returns how many of the n oldest entries end with a block. Blocks count from the first entry that
+// was ever added.
+func (s stream) roundDownToBlocks(n int) int {
 	if n == s.entries.len() {
 		return n
 	}
-	averageBytes := s.entries.bytes / s.entries.len()
-	block := max(1, min(maxTrimBlockEntries, maxTrimBlockBytes/averageBytes))
-	return n - n%block
+	position := s.EntriesAdded - uint64(s.entries.len()-n)
+	return max(n-int(position%uint64(s.blockLength())), 0)
 }
 
 func parseXtrim(args []string) (t streamTrim, _ error) {

@@ -76,22 +76,19 @@ func countStreamFields(entry string) (n int) {
 // collection, because it may be empty.
 type stream struct {
 	StreamHeader
-	entries *tree[string] // of StreamEntryElement, by ascending ID
+	entries streamEntries
 }
 
 func (stream) Type() Type { return TypeStream }
 
 func (s stream) Size() int {
-	if s.entries == nil {
-		return streamOverhead
-	}
-	return streamOverhead + listOverhead + s.entries.len()*listElementOverhead + s.entries.bytes
+	return streamOverhead + s.entries.len()*listElementOverhead + s.entries.bytes()
 }
 
 func (s stream) Elements() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if yield(s.Element()) {
-			s.entries.walk(0, yield)
+			s.entries.walk(yield)
 		}
 	}
 }
@@ -115,7 +112,7 @@ func appendToStream(v Value, elements []string) (_ Value, err error) {
 		}
 		previous = id
 	}
-	s.entries = s.entries.insert(s.entries.len(), cloneAll(elements)...)
+	s.entries = s.entries.append(cloneAll(elements)...)
 	return s, nil
 }
 
@@ -126,21 +123,19 @@ func (s stream) spanAtEnd(end headOrTail, n int64) indexSpan {
 
 // idAtEnd returns the ID of the oldest or newest entry, or the zero ID.
 func (s stream) idAtEnd(end headOrTail) StreamID {
-	if s.entries == nil {
+	if s.entries.len() == 0 {
 		return StreamID{}
 	}
-	return decodeStreamID(s.entries.at(s.spanAtEnd(end, 1).start))
+	return s.entries.idAt(s.spanAtEnd(end, 1).start)
 }
 
 // countBefore returns the number of entries with a lower ID.
 func (s stream) countBefore(id StreamID) int {
-	return s.entries.search(func(entry string) bool { return !decodeStreamID(entry).less(id) })
+	return s.entries.search(func(other StreamID) bool { return !other.less(id) })
 }
 
 // countThrough returns the number of entries with a lower or the same ID.
-func (s stream) countThrough(id StreamID) int {
-	return s.entries.search(func(entry string) bool { return id.less(decodeStreamID(entry)) })
-}
+func (s stream) countThrough(id StreamID) int { return s.entries.search(id.less) }
 
 // chargeSearches charges for parsing and finding n IDs.
 func (s stream) chargeSearches(m Meter, n int) error {
@@ -149,10 +144,10 @@ func (s stream) chargeSearches(m Meter, n int) error {
 
 // read returns the entries of a range as an array of [ID, [field, value, ...]].
 func (s stream) read(tx Tx, part indexSpan) (Reply, error) {
-	entries, err := s.entries.readSpan(tx, part, formatCost)
-	if err != nil {
+	if err := chargeElements(tx, int64(part.len()), formatCost); err != nil {
 		return Reply{}, err
 	}
+	entries := s.entries.slice(part)
 	replies := make([]Reply, len(entries))
 	for i, entry := range entries {
 		n := countStreamFields(entry)

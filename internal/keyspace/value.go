@@ -124,7 +124,7 @@ const (
 	treeOverhead         = 80
 	listOverhead         = 64
 	listElementOverhead  = 21
-	streamOverhead       = 48
+	streamOverhead       = 80
 	setMemberOverhead    = 29
 	hashFieldOverhead    = 46
 	scoredMemberOverhead = 66

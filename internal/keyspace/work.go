@@ -51,6 +51,9 @@ const (
 	linearStepCost Work = 6   // pass an entry of a small dict
 )
 
+// streamAppendCost is the cost of adding an entry to a stream, with its share of the leaf that it helps to fill.
+const streamAppendCost Work = 600
+
 // CopyCost returns the cost of allocating and copying bytes once.
 func CopyCost(bytes int) Work { return Work(bytes) / 2 }
 

@@ -177,8 +177,13 @@ func (h *scriptHost) redisCall(words []string) keyspace.Reply {
 		return errorReply("ERR Wrong number of args calling Redis command from script")
 	case h.readOnly && command.Flags&keyspace.Write != 0:
 		return errorReply("ERR Write commands are not allowed from read-only scripts.")
+	case h.err != nil:
+		return keyspace.ErrorReply(h.err)
 	}
 	reply := h.runDataCommand(contract.Command{DB: h.db, Name: command.Name, Args: args}, h.draft.Run)
+	if rejection, ok := errors.AsType[keyspace.Error](h.err); ok && strings.HasPrefix(reply.Str, keyspace.CodeTooLarge) {
+		h.err = rejection + keyspace.Error(" (at '"+command.Name+"' in a script)")
+	}
 	if reply.Kind == keyspace.KindError && h.err == nil {
 		h.reportErrorIncident(reply.Str, command.Name)
 	}

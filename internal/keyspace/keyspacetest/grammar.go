@@ -180,5 +180,5 @@ var rules = map[string]string{
 	"idbound": "id | id | id | - | + | (1 | (2-1 | (7 | (0-0 | (18446744073709551615-18446744073709551615",
 	"trim":    "MAXLEN count | MAXLEN = count | MINID id | MAXLEN ~ count cardlimit? | MINID ~ id cardlimit?",
 	"reading": "COUNT signed | BLOCK count",
-	"header":  "ENTRIESADDED signed | MAXDELETEDID id",
+	"header":  "ENTRIESADDED 2 | ENTRIESADDED 9 | ENTRIESADDED -1 | MAXDELETEDID id",
 }
