@@ -42,7 +42,8 @@ func TestStream_MatchesSlice(t *testing.T) {
 		id := fmt.Sprint(step, "-0")
 		s.must(t, "XADD k "+id+" a b")
 		want = append(want, id)
-		switch i := random.IntN(len(want)); random.IntN(60) {
+		i := random.IntN(len(want))
+		switch random.IntN(60) {
 		case 0:
 			s.must(t, "XDEL k "+want[i])
 			want = slices.Delete(want, i, i+1)
