@@ -254,6 +254,9 @@ func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 			t.Fatalf("want %q and no secret in:\n%s%s", want, out.stdout, out.stderr)
 		}
 	}
+	if strings.Count(out.stdout, "(session string) among the keys session:*\n") != 1 {
+		t.Errorf("want one line for the largest session:\n%s", out.stdout)
+	}
 	r.runImport("101 imported", "1 skipped: unsupported")
 	var shown struct{ Usage map[string]any }
 	json.Unmarshal([]byte(r.operate("app", "show", "shop", "-o", "json")), &shown)

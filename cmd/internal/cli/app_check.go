@@ -73,10 +73,10 @@ func printRedisCompatibilityReport(w io.Writer, r *importer.CompatibilityReport)
 		r.Sessions, 100*r.WithUser/max(r.Sessions, 1), r.Unreadable, r.WithoutTTL)
 	for _, k := range r.Largest {
 		class := "plain"
-		if k.IsSession {
+		if k.Group.IsSession {
 			class = "session"
 		}
-		row("largest", "%s (%s %s)", humanize.IBytes(uint64(k.Bytes)), class, k.Type)
+		row("largest", "%s (%s %s) among the keys %s", humanize.IBytes(uint64(k.Bytes)), class, k.Group.Type, k.Group.Start)
 	}
 	row("memory", "about %s of quota", humanize.IBytes(uint64(r.MemoryBytes)))
 	row("unsupported", "%s", formatUnsupportedCommands(r.Unsupported))

@@ -29,7 +29,7 @@ type CompatibilityReport struct {
 	WithoutTTL                     int // sessions
 	TooLarge, OtherTypes           int // keys that an import would omit
 
-	Largest     []SampledKeySize // at most three, descending
+	Largest     []SampledKeySize // at most three, descending; one for each SampledKeySize.Group
 	MemoryBytes int64            // an estimate of the quota that all keys need
 
 	// Unsupported counts the calls of commands that Hydrastore lacks, by any client since the server started. It is nil if
@@ -40,9 +40,15 @@ type CompatibilityReport struct {
 
 // SampledKeySize is the size of one value.
 type SampledKeySize struct {
+	Group KeyGroup
+	Bytes int
+}
+
+// KeyGroup describes keys without their names, which may be secrets.
+type KeyGroup struct {
+	Start     string // see survey.FirstWord
 	Type      keyspace.Type
 	IsSession bool
-	Bytes     int
 }
 
 // surveyBytes bounds the values that the survey of a Redis keeps and decodes.
@@ -169,9 +175,7 @@ const (
 func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *keyToImport, v keyspace.Value) {
 	_, isSession := c.MatchSessionKey(b.name)
 	r.Sampled++
-	r.Largest = append(r.Largest, SampledKeySize{v.Type(), isSession, b.value.size()})
-	slices.SortStableFunc(r.Largest, func(a, b SampledKeySize) int { return b.Bytes - a.Bytes })
-	r.Largest = r.Largest[:min(3, len(r.Largest))]
+	r.addSize(SampledKeySize{KeyGroup{survey.FirstWord(b.name), v.Type(), isSession}, b.value.size()})
 	if !isSession {
 		r.MemoryBytes += int64(plainKeyOverhead + len(b.name) + v.Size())
 		return
@@ -180,13 +184,24 @@ func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *
 	if b.value.expiry.IsZero() {
 		r.WithoutTTL++
 	}
-	r.MemoryBytes += int64(sessionOverhead + b.value.size()*17/16) // size classes waste up to an eighth
+	r.MemoryBytes += int64(sessionOverhead + len(b.name) + b.value.size()*17/16) // size classes waste up to an eighth
 	switch c.ExtractOwner(profile.ContentFromValue(v)).Kind {
 	case profile.User:
 		r.WithUser++
 	case profile.Unreadable:
 		r.Unreadable++
 	}
+}
+
+func (r *CompatibilityReport) addSize(size SampledKeySize) {
+	i := slices.IndexFunc(r.Largest, func(other SampledKeySize) bool { return other.Group == size.Group })
+	if i >= 0 {
+		r.Largest[i].Bytes = max(r.Largest[i].Bytes, size.Bytes)
+	} else {
+		r.Largest = append(r.Largest, size)
+	}
+	slices.SortStableFunc(r.Largest, func(a, b SampledKeySize) int { return b.Bytes - a.Bytes })
+	r.Largest = r.Largest[:min(3, len(r.Largest))]
 }
 
 // addServerStats adds the key count of database from[i] to the report. It also adds the statistics of that database's

@@ -137,8 +137,8 @@ func splitName(name, user string) (f frame, id string, ok bool) {
 // maxSuffixBytes keeps a pattern within contract.MaxPatternBytes.
 const maxSuffixBytes = 40
 
-// firstWord returns the start of a name as a glob, such as "cache:*", or "*" if it does not start with a word.
-func firstWord(name string) string {
+// FirstWord returns the start of a name as a glob, such as "cache:*", or "*" if it does not start with a word.
+func FirstWord(name string) string {
 	word, _, found := strings.Cut(strings.TrimPrefix(name, ":"), ":")
 	if !found || len(word) > contract.MaxPrefixBytes || !printableSyntax.MatchString(word) {
 		return "*"

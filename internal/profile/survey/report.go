@@ -93,7 +93,7 @@ func describeShapes(shapes []*shape) (all []session.KeyShape) {
 			all = append(all, h.describe())
 			continue
 		}
-		glob := cmp.Or(h.glob, firstWord(h.firstName))
+		glob := cmp.Or(h.glob, FirstWord(h.firstName))
 		i := slices.IndexFunc(others, func(other *shape) bool { return other.glob == glob })
 		if i < 0 {
 			i = len(others)

@@ -140,7 +140,7 @@ func (s *Survey) Add(name string, read func() (value keyspace.Value, hasTTL bool
 // shapeOf returns the shape of a name, which may not be stored yet, and the id in the name.
 func (s *Survey) shapeOf(name, user string) (*shape, string) {
 	f, id, hasID := splitName(name, user)
-	keys := []shapeKey{{frame: f}, {glob: firstWord(name)}}
+	keys := []shapeKey{{frame: f}, {glob: FirstWord(name)}}
 	if !hasID {
 		keys = keys[1:]
 	}
