@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -169,4 +170,35 @@ func BenchmarkDisable1M(b *testing.B) {
 		b.ReportMetric(float64(took[len(took)*999/1000].Microseconds()), "removal-p99.9-µs")
 		b.ReportMetric(float64(took[len(took)-1].Microseconds()), "removal-max-µs")
 	}
+}
+
+// BenchmarkApplyOverwrite applies changed page views as a follower does: saves of 1,100 bytes, 20 to an entry. Divide
+// B/op and allocs/op by 20.
+func BenchmarkApplyOverwrite(b *testing.B) {
+	const sessions, perEntry = 10_000, 20
+	a := newShop(b, fsm.Options{Awaited: func(uint64, string, uint64) bool { return false }})
+	random := rand.NewChaCha8([32]byte{})
+	var entries [][]byte
+	for first := 0; first < sessions; first += perEntry {
+		commands := make([]*fsmpb.Command, perEntry)
+		for i := range commands {
+			token := make([]byte, 825)
+			_, _ = random.Read(token) // never fails
+			op := overwrite(first+i, base64.RawURLEncoding.EncodeToString(token), fmt.Sprint("shop/", first+i))
+			commands[i] = transact(
+				&fsmpb.Transact{Caller: callerKey(a.key), Transactions: []*fsmpb.Transaction{transaction(1000+first+i, op)}})
+		}
+		a.apply(commands...)
+		entries = append(entries, a.entries[len(a.entries)-1])
+	}
+	if got := a.m.Applications()[0].Sessions; got != sessions {
+		b.Fatalf("%d sessions are stored, want %d", got, sessions)
+	}
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		if _, err := a.m.Apply(a.index+uint64(i+1), term, entries[i%len(entries)]); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*perEntry), "ns/save")
 }

@@ -48,3 +48,10 @@ func TxOutcomeFromProto(o *fsmpb.Outcome) TxOutcome { return appdb.OutcomeFromPr
 
 // ErrValueTooLarge is the reply for a string, element or session of more than maxBytes.
 func ErrValueTooLarge(maxBytes int) keyspace.Error { return appdb.ErrValueTooLarge(maxBytes) }
+
+// EncodeStoredValue prepares a transaction that overwrites a session key, so that no replica encodes its value. It
+// leaves other transactions as they are. args are those of the first operation.
+func EncodeStoredValue(tx *fsmpb.Transaction, args []string) { appdb.EncodeStoredValue(tx, args) }
+
+// SessionKeyBytes returns what a session key counts against its application's quota.
+func SessionKeyBytes(name string, v keyspace.Value) int64 { return appdb.SessionKeyBytes(name, v) }

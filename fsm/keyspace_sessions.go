@@ -4,8 +4,6 @@ import (
 	"iter"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
-	"github.com/hydrastore/hydrastore/fsm/internal/compress"
-	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -206,7 +204,7 @@ func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 	s.sessions.freeValue(r)
 	setFlag(&r.flags, sessionIdleOverride, c.Timer.TTLMS != 0)
 	s.sessions.setOptionalFields(r, optionalFields{
-		value: s.sessions.putValue(c.Value), group: s.applications.EnsureGroup(c.Location),
+		value: s.arena.Put(c.Value), group: s.applications.EnsureGroup(c.Location),
 		name: []byte(c.Name), idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS, accessMS: accessMS,
 	})
 }
@@ -256,21 +254,5 @@ func (k sessionKeys) ReportEviction(ref appdb.SessionRef, r appdb.Report) {
 	k.s.emitSessionEvent(sessionSlot(ref), Event{Kind: EventAnonymousEvicted, Count: r.Omitted})
 }
 
-// putValue compresses and stores the value of a session key. The arena accounts for appdb.ValueBytes.
-func (ss *sessionTable) putValue(blob []byte) mem.Ref {
-	v := compress.Encode(blob)
-	ss.arena.Bytes += compressionSaving(v)
-	return ss.arena.Put(v)
-}
-
 // freeValue frees the value of a session, if it has one.
-func (ss *sessionTable) freeValue(r *sessionRec) {
-	if ref := ss.optionalFieldsOf(r).value; ref != 0 {
-		ss.arena.Bytes -= compressionSaving(ss.arena.Get(ref))
-		ss.arena.Free(ref)
-	}
-}
-
-func compressionSaving(v compress.Value) int64 {
-	return appdb.ValueBytes(v.OriginalLen()) - mem.BlobSize(len(v))
-}
+func (ss *sessionTable) freeValue(r *sessionRec) { ss.arena.Free(ss.optionalFieldsOf(r).value) }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -65,34 +66,54 @@ func TestSessionKey_OfAnotherApplicationIsRejected(t *testing.T) {
 	a.wantText(1, "ann")
 }
 
-// The compressed size depends on the compression library, and would tell a client about secrets in the value.
-func TestSessionKey_CompressionIsNotObservable(t *testing.T) {
+// overwrite returns setText in the form in which a node submits it.
+func overwrite(n int, text, user string) *fsmpb.Operation {
+	op := setText(n, text, user)
+	fsm.EncodeStoredValue(transaction(0, op), []string{sessionKey(n), text})
+	return op
+}
+
+func TestSessionKey_HasOneStoredForm(t *testing.T) {
 	t.Parallel()
-	const size = 5000
-	noise := make([]byte, size)
+	noise := make([]byte, 3000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
-	type observed struct{ total, application, snapshot, afterDelete int64 }
-	observe := func(text string) (o observed) {
+	text := base64.StdEncoding.EncodeToString(noise)
+	encodedByNode := overwrite(1, text, "shop/1")
+	for _, set := range []*fsmpb.Operation{encodedByNode, setText(1, text, "shop/1")} {
 		a := newShop(t, fsm.Options{})
-		a.done(setText(1, strings.Repeat("y", 2*size), "shop/1"))
-		a.done(setText(1, text, "shop/1"))
+		a.done(set)
+		a.done(operation("expire", sessionKey(1), "600"))
 		a.wantText(1, text)
 		snapshot := snapshotOf(t, a.m)
-		if !bytes.Contains(snapshot, []byte(text)) {
-			t.Errorf("the snapshot lacks the uncompressed value %.10q", text)
+		if stored := encodedByNode.Hints[0].StoredValue; len(stored) == 0 || !bytes.Contains(snapshot, stored) {
+			t.Error("the snapshot lacks the stored form that the node has encoded")
+		}
+		if got := a.m.Applications()[0].Usage.MemoryBytes; got < int64(len(noise)) || got >= int64(len(text)) {
+			t.Errorf("%d characters of Base64 count %d bytes against the quota", len(text), got)
 		}
 		if got, want := restored(t, snapshot, fsm.Options{}).MemoryBytes(), a.m.MemoryBytes(); got != want {
-			t.Errorf("%.10q: got %d bytes after a restore, want %d", text, got, want)
+			t.Errorf("got %d bytes after a restore, want %d", got, want)
 		}
-		o = observed{a.m.MemoryBytes(), a.m.Applications()[0].Usage.MemoryBytes, int64(len(snapshot)), 0}
-		a.done(operation("del", sessionKey(1)))
-		o.afterDelete = a.m.MemoryBytes()
-		return o
 	}
-	want := observe(string(noise))
-	for _, text := range []string{strings.Repeat("x", size), base64.StdEncoding.EncodeToString(noise)[:size]} {
-		if got := observe(text); got != want {
-			t.Errorf("%.10q: got %+v, want %+v as for random bytes", text, got, want)
+}
+
+func TestSessionKey_MalformedStoredValueFailsReadsOnly(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	truncated := overwrite(1, strings.Repeat("x", 1000), "shop/1")
+	truncated.Hints[0].StoredValue = truncated.Hints[0].StoredValue[:100]
+	a.done(truncated)
+	if out := a.exec(operation("get", sessionKey(1))); out.Err == nil {
+		t.Errorf("GET: got %s, want an error", formatOutcome(out))
+	}
+	a.done(operation("del", sessionKey(1)))
+	a.wantText(1, "")
+
+	for _, name := range []string{"append", "getset"} {
+		op := operation(name, sessionKey(1), "")
+		op.Hints = overwrite(1, "text", "shop/1").Hints
+		if out := a.exec(op); out.Err == nil {
+			t.Errorf("%s with a stored value: got %s, want an error", name, formatOutcome(out))
 		}
 	}
 }

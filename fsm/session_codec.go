@@ -9,7 +9,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
-	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -46,7 +45,7 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		m.KeyHash = nil
 		m.Value = &fsmpb.StoredValue{
 			Application: at.Application, Database: uint32(at.DB), Name: x.name, AccessMs: x.accessMS,
-			Value: compress.Value(e.blob(x.value)).Decode(),
+			Value: e.blob(x.value),
 		}
 	}
 	if r.requiresDeviceBinding() {
@@ -331,7 +330,7 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot sessionSlot) 
 	x.relations = s.arena.Put(n.relations.encode())
 	x.device.keys = s.arena.Put(n.deviceKeys)
 	if rec.belongsToApplication() {
-		x.value = s.sessions.putValue(n.value)
+		x.value = s.arena.Put(n.value)
 		x.group = s.applications.EnsureGroup(n.location)
 	}
 	if n.node != "" {

@@ -7713,7 +7713,7 @@ type StoredValue struct {
 	Application   string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
 	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
 	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`                        // see encodeValue in package fsm
+	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`                        // a compress.Value; see value.go in package appdb
 	AccessMs      int64                  `protobuf:"varint,6,opt,name=access_ms,json=accessMs,proto3" json:"access_ms,omitempty"` // of the last Touch with access; 0 = none; not after the clock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8730,8 +8730,11 @@ type OwnerHint struct {
 	SavesOncePerRead bool                   `protobuf:"varint,6,opt,name=saves_once_per_read,json=savesOncePerRead,proto3" json:"saves_once_per_read,omitempty"`
 	LoginChangesId   bool                   `protobuf:"varint,7,opt,name=login_changes_id,json=loginChangesId,proto3" json:"login_changes_id,omitempty"` // no login is stored under an id that was in use before
 	Partial          bool                   `protobuf:"varint,8,opt,name=partial,proto3" json:"partial,omitempty"`                                       // the write changes only fields of a hash that do not determine the owner
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The string that SET, SETEX or PSETEX stores, as in StoredValue. That argument is then empty, and the operation is
+	// the only one of its transaction.
+	StoredValue   []byte `protobuf:"bytes,9,opt,name=stored_value,json=storedValue,proto3" json:"stored_value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OwnerHint) Reset() {
@@ -8818,6 +8821,13 @@ func (x *OwnerHint) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *OwnerHint) GetStoredValue() []byte {
+	if x != nil {
+		return x.StoredValue
+	}
+	return nil
 }
 
 // Classify pins the detected framework of an application that has no profile. Without a framework, it reports that all
@@ -10856,7 +10866,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\x04args\x18\x03 \x03(\fR\x04args\x122\n" +
 	"\x05hints\x18\x04 \x03(\v2\x1c.hydrastore.fsm.v1.OwnerHintR\x05hints\x12\x1b\n" +
 	"\tin_script\x18\x05 \x01(\bR\binScript\x12!\n" +
-	"\fsession_keys\x18\x06 \x03(\rR\vsessionKeys\"\x82\x02\n" +
+	"\fsession_keys\x18\x06 \x03(\rR\vsessionKeys\"\xa5\x02\n" +
 	"\tOwnerHint\x12\x10\n" +
 	"\x03arg\x18\x01 \x01(\rR\x03arg\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1b\n" +
@@ -10868,7 +10878,8 @@ const file_fsm_proto_rawDesc = "" +
 	"unreadable\x12-\n" +
 	"\x13saves_once_per_read\x18\x06 \x01(\bR\x10savesOncePerRead\x12(\n" +
 	"\x10login_changes_id\x18\a \x01(\bR\x0eloginChangesId\x12\x18\n" +
-	"\apartial\x18\b \x01(\bR\apartial\"{\n" +
+	"\apartial\x18\b \x01(\bR\apartial\x12!\n" +
+	"\fstored_value\x18\t \x01(\fR\vstoredValue\"{\n" +
 	"\bClassify\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x1e\n" +
 	"\n" +

@@ -7864,6 +7864,13 @@ func (m *OwnerHint) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.StoredValue) > 0 {
+		i -= len(m.StoredValue)
+		copy(dAtA[i:], m.StoredValue)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.StoredValue)))
+		i--
+		dAtA[i] = 0x4a
+	}
 	if m.Partial {
 		i--
 		if m.Partial {
@@ -12503,6 +12510,10 @@ func (m *OwnerHint) SizeVT() (n int) {
 	}
 	if m.Partial {
 		n += 2
+	}
+	l = len(m.StoredValue)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -33243,6 +33254,40 @@ func (m *OwnerHint) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Partial = bool(v != 0)
+		case 9:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StoredValue", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.StoredValue = append(m.StoredValue[:0], dAtA[iNdEx:postIndex]...)
+			if m.StoredValue == nil {
+				m.StoredValue = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

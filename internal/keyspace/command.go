@@ -14,6 +14,7 @@ type Flags uint8
 const (
 	Write  Flags = 1 << iota // may modify the keyspace
 	Random                   // calls Tx.Random
+	Opaque                   // uses nothing of a value but its type, and stores no new one
 )
 
 // Command is a row of the command table; callers must not modify it. All args exclude the command's name. Run,

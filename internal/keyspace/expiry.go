@@ -11,11 +11,11 @@ func expiryCommands() []Command {
 		expireCommand("expireat", atSeconds),
 		expireCommand("pexpire", inMillis),
 		expireCommand("pexpireat", atMillis),
-		{Name: "expiretime", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, atSeconds)},
-		{Name: "persist", Arity: 2, Flags: Write, Keys: oneKey, Run: persist},
-		{Name: "pexpiretime", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, atMillis)},
-		{Name: "pttl", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, inMillis)},
-		{Name: "ttl", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, inSeconds)},
+		{Name: "expiretime", Arity: 2, Flags: Opaque, Keys: oneKey, Run: bindFirstArgument(ttl, atSeconds)},
+		{Name: "persist", Arity: 2, Flags: Write | Opaque, Keys: oneKey, Run: persist},
+		{Name: "pexpiretime", Arity: 2, Flags: Opaque, Keys: oneKey, Run: bindFirstArgument(ttl, atMillis)},
+		{Name: "pttl", Arity: 2, Flags: Opaque, Keys: oneKey, Run: bindFirstArgument(ttl, inMillis)},
+		{Name: "ttl", Arity: 2, Flags: Opaque, Keys: oneKey, Run: bindFirstArgument(ttl, inSeconds)},
 	}
 }
 
@@ -57,7 +57,7 @@ func (f expiryFormat) parse(tx Tx, arg string, minimum int64, command string) (i
 }
 
 func expireCommand(name string, format expiryFormat) Command {
-	return Command{Name: name, Arity: -3, Flags: Write, Keys: oneKey, Run: func(tx Tx, args []string) (Reply, error) {
+	run := func(tx Tx, args []string) (Reply, error) {
 		condition, err := parseExpireCondition(args[2:])
 		if err != nil {
 			return Reply{}, err
@@ -72,7 +72,8 @@ func expireCommand(name string, format expiryFormat) Command {
 		}
 		setExpiry(tx, args[0], e.Value, at)
 		return Int(1), nil
-	}}
+	}
+	return Command{Name: name, Arity: -3, Flags: Write | Opaque, Keys: oneKey, Run: run}
 }
 
 func setExpiry(tx Tx, key string, v Value, at int64) {

@@ -14,8 +14,8 @@ const (
 func genericCommands() []Command {
 	return []Command{
 		{Name: "copy", Arity: -3, Flags: Write, Keys: twoKeys, Run: copyKey},
-		{Name: "del", Arity: -2, Flags: Write, Keys: allKeys, Run: del},
-		{Name: "exists", Arity: -2, Keys: allKeys, Run: exists},
+		{Name: "del", Arity: -2, Flags: Write | Opaque, Keys: allKeys, Run: del},
+		{Name: "exists", Arity: -2, Flags: Opaque, Keys: allKeys, Run: exists},
 		{Name: "keys", Arity: 2, Run: matchingKeys},
 		{Name: "memory", Arity: -2, Keys: keyAfterSubcommand, Run: memoryUsage, Subcommands: map[string]int{
 			"usage": -3, "doctor": 2, "help": 2, "malloc-stats": 2, "purge": 2, "stats": 2,
@@ -25,9 +25,9 @@ func genericCommands() []Command {
 		{Name: "rename", Arity: 3, Flags: Write, Keys: twoKeys, Run: rename},
 		{Name: "renamenx", Arity: 3, Flags: Write, Keys: twoKeys, Run: renamenx},
 		{Name: "scan", Arity: -2, Run: scan},
-		{Name: "touch", Arity: -2, Keys: allKeys, Run: exists},
-		{Name: "type", Arity: 2, Keys: oneKey, Run: keyType},
-		{Name: "unlink", Arity: -2, Flags: Write, Keys: allKeys, Run: del},
+		{Name: "touch", Arity: -2, Flags: Opaque, Keys: allKeys, Run: exists},
+		{Name: "type", Arity: 2, Flags: Opaque, Keys: oneKey, Run: keyType},
+		{Name: "unlink", Arity: -2, Flags: Write | Opaque, Keys: allKeys, Run: del},
 	}
 }
 

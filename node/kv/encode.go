@@ -62,6 +62,9 @@ func (e *commandEncoder) encodeTransaction(t contract.Transaction) (*fsmpb.Trans
 	for i := 0; i < len(t.Commands) && err == nil; i++ {
 		tx.Operations[i], err = e.encodeOperation(t.Commands[i])
 	}
+	if err == nil && len(t.Commands) > 0 {
+		fsm.EncodeStoredValue(tx, t.Commands[0].Args)
+	}
 	return tx, err
 }
 

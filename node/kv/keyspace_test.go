@@ -260,10 +260,11 @@ func splitWords(command string) (words []string) {
 			continue
 		}
 		for word := range strings.FieldsSeq(part) {
-			if n, err := strconv.Atoi(strings.TrimPrefix(word, "x*")); err == nil && word[0] == 'x' {
-				word = strings.Repeat("x", n)
+			filler, count, _ := strings.Cut(word, "*")
+			if n, err := strconv.Atoi(count); err == nil && (filler == "x" || filler == "!") {
+				word = strings.Repeat(filler, n)
 			} else if word == "<10k>" {
-				word = `{"cart":"` + strings.Repeat("x", 10_000) + `"}`
+				word = `{"cart":"` + strings.Repeat("!", 10_000) + `"}`
 			} else if word[0] == '<' {
 				word = `{"user":"` + strings.Trim(word, "<>") + `"}`
 			}

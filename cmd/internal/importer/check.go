@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
 	"github.com/hydrastore/hydrastore/internal/profile/survey"
@@ -165,12 +166,9 @@ func (r *importRun) sampleDatabase(ctx context.Context, maxKeys int, visit func(
 	return nil
 }
 
-// Bytes that a node charges per key in addition to the value. TestAppCheck_ReportsWithoutSecrets compares the estimate
-// with an import.
-const (
-	plainKeyOverhead = 128
-	sessionOverhead  = 512
-)
+// plainKeyOverhead is what a node charges per plain key in addition to the name and the value.
+// TestAppCheck_ReportsWithoutSecrets compares the estimate with an import.
+const plainKeyOverhead = 128
 
 func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *keyToImport, v keyspace.Value) {
 	_, isSession := c.MatchSessionKey(b.name)
@@ -184,7 +182,7 @@ func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *
 	if b.value.expiry.IsZero() {
 		r.WithoutTTL++
 	}
-	r.MemoryBytes += int64(sessionOverhead + len(b.name) + b.value.size()*17/16) // size classes waste up to an eighth
+	r.MemoryBytes += fsm.SessionKeyBytes(b.name, v)
 	switch c.ExtractOwner(profile.ContentFromValue(v)).Kind {
 	case profile.User:
 		r.WithUser++

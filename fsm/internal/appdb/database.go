@@ -58,6 +58,9 @@ func (d database) Put(key string, e keyspace.Entry) {
 	}
 	hint := d.nextOwnerHint(key)
 	hasHint := hint != nil && k.isSelectable()
+	if len(hint.GetStoredValue()) > 0 {
+		e.Value = d.hintedValue(k, hint)
+	}
 	switch {
 	case hasHint && d.isStaleWrite(k, hint):
 		k.suppressed = &suppressedWrite{user: hint.Owner, banned: d.isBanned(k, hint.Owner, hint.Unreadable)}

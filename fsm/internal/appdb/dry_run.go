@@ -1,6 +1,7 @@
 package appdb
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 
@@ -128,6 +129,10 @@ func (o *overlay) writeKeepsOwnerAndTTL(k *txKey) bool {
 // hasStoredValue reports whether a session key has the value that it had before the transaction.
 func (k *txKey) hasStoredValue() bool {
 	old := k.session
+	if v, isOpaque := k.Value.(*opaqueValue); isOpaque {
+		loaded, _ := old.value.(*opaqueValue)
+		return v == loaded || bytes.Equal(v.stored, loaded.stored)
+	}
 	if s, ok := k.Value.(keyspace.String); ok {
 		return old.value == keyspace.Value(s)
 	}

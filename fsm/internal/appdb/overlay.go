@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -87,7 +88,7 @@ type txKey struct {
 	revokedOwners []string // banned by a revoked session that awaits removal
 	tombstone     *tombstone
 	suppressed    *suppressedWrite // nil = none
-	blob          []byte           // the encoded value, during commit
+	stored        compress.Value   // the stored form of the value, during commit
 }
 
 // hasUnknownOwner reports whether the user would be unknown if this content were copied to a session key. That is so

@@ -133,7 +133,7 @@ func (o *overlay) memoryGrowth() (g memoryGrowth) {
 		case !k.dirty:
 			continue
 		case k.Value != nil && k.isSession:
-			g.sessions += sessionSize(len(k.name), len(k.blob))
+			g.sessions += sessionSize(len(k.name), k.stored)
 		case k.Value != nil:
 			g.addPlain(k.db, (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size())
 		}

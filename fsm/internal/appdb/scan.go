@@ -86,7 +86,7 @@ func (sc *keyScan) scanSessions(fromSeq uint64) (next uint64) {
 		sc.charge(sessionScanCost)
 		if s := sc.t.sessions.BySeq(seq); sc.t.sessions.IsActive(s.Ref) {
 			sc.charge(keyspace.CopyCost(len(s.Name)))
-			sc.visit(sc.t.keyOf(s), blobValueType(s.Value.FirstByte()))
+			sc.visit(sc.t.keyOf(s), blobValueType(s.Value.Tag()))
 		}
 	}
 	return 0

@@ -48,8 +48,9 @@ func (o *overlay) loadSession(k *txKey) {
 		return
 	}
 	o.charge(sessionLoadCost)
-	k.Value = keyspace.String("")
-	if !o.flushed[k.db] && !o.onlyDeletes() {
+	if o.flushed[k.db] || isOpaque(o.tx) {
+		k.Value = o.loadOpaque(s)
+	} else {
 		k.Value = o.decodeSession(s)
 	}
 	if s.Timer.TTLMS != 0 {
@@ -67,18 +68,28 @@ func (o *overlay) loadSession(k *txKey) {
 	k.continues = k.session
 }
 
+const errMalformedValue keyspace.Error = "ERR the stored value of a session is malformed; delete the key"
+
 // decodeSession returns the value of a session, or an empty string if the transaction has failed.
 func (o *overlay) decodeSession(s Session) keyspace.Value {
-	t, bytes := blobValueType(s.Value.FirstByte()), s.Value.OriginalLen()
+	t, bytes := blobValueType(s.Value.Tag()), s.Value.OriginalLen()
 	if o.Charge(valueCost(t, 0, bytes)) != nil {
 		return keyspace.String("")
 	}
-	blob := s.Value.Decode()
+	blob, err := s.Value.Decode()
+	if err != nil {
+		o.fail(errMalformedValue)
+		return keyspace.String("")
+	}
 	o.decodedBytes += bytes
 	if o.Charge(keyspace.BuildCost(t, countElements(blob), 0)) != nil {
 		return keyspace.String("")
 	}
 	v := decodeValue(blob)
+	if v == nil {
+		o.fail(errMalformedValue)
+		return keyspace.String("")
+	}
 	_ = o.Reserve(v.Size()) // the error rejects the transaction
 	return v
 }
@@ -92,11 +103,10 @@ func (o *overlay) loadEndedSession(k *txKey, s Session) {
 	k.revokedOwners = o.t.bannedOwners(s, end)
 }
 
-// onlyDeletes reports whether the transaction is a single DEL or UNLINK, so that no values need to be loaded. Session
-// libraries clear their store with one DEL of all keys.
-func (o *overlay) onlyDeletes() bool {
-	ops := o.tx.Operations
-	return len(ops) == 1 && !ops[0].InScript && (ops[0].Name == "del" || ops[0].Name == "unlink")
+// hasLoadedValue reports whether a key has the very opaqueValue that it was loaded with.
+func (k *txKey) hasLoadedValue() bool {
+	v, isOpaque := k.Value.(*opaqueValue)
+	return isOpaque && k.session != nil && k.session.value == keyspace.Value(v)
 }
 
 // keepsSession reports whether the key's content still belongs to an existing session. A value that names a different
@@ -162,13 +172,17 @@ func (o *overlay) validateSession(k *txKey) error {
 	if err := o.Reserve(k.Value.Size()); err != nil {
 		return err
 	}
-	k.blob = encodeValue(k.Value)
-	// The second bound keeps a session of many tiny elements cheap to decode.
-	if len(k.blob)-1 > o.maxValueBytes || k.Value.Size() > 2*maxValueBlob {
-		return ErrValueTooLarge(o.maxValueBytes)
+	switch v, isOpaque := k.Value.(*opaqueValue); {
+	case !isOpaque:
+		k.stored = storedForm(k.Value, k.unreadable)
+	case k.hasLoadedValue():
+		k.stored = slices.Clone(v.stored) // the commit frees the original
+	default:
+		k.stored = v.stored
 	}
-	if k.unreadable {
-		k.blob[0] |= unreadableBit
+	// The second bound keeps a session of many tiny elements cheap to decode.
+	if k.stored.OriginalLen()-1 > o.maxValueBytes || k.Value.Size() > 2*maxValueBlob {
+		return ErrValueTooLarge(o.maxValueBytes)
 	}
 	switch {
 	case k.keepsSession() && k.continues == k.session:
@@ -202,7 +216,7 @@ func (o *overlay) checkOwner(k *txKey, user string) error {
 
 // content returns what is stored for a key that validateSession has accepted.
 func (o *overlay) content(k *txKey) Content {
-	c := Content{Key: k.hash, Name: k.name, Location: Location{o.app.settings.Name, k.db}, Value: k.blob}
+	c := Content{Key: k.hash, Name: k.name, Location: Location{o.app.settings.Name, k.db}, Value: k.stored}
 	switch {
 	case k.ExpireAt == 0:
 		c.Timer = Timer{UsedMS: o.t.env.ClockMS}

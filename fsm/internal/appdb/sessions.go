@@ -95,7 +95,7 @@ type Content struct {
 	Key      session.KeyHash
 	Name     string
 	Location Location // see Table.EnsureGroup
-	Value    []byte   // uncompressed
+	Value    compress.Value
 	Timer    Timer
 	// HasNewTTL means that Timer lacks the touch window, which the session's policy derives from the TTL.
 	HasNewTTL bool
@@ -191,9 +191,9 @@ func (t *Table) isAnonymous(s Session) bool {
 }
 
 // isUnreadable reports whether the application's framework profile could not parse the value.
-func (s Session) isUnreadable() bool { return s.Value.FirstByte()&unreadableBit != 0 }
+func (s Session) isUnreadable() bool { return s.Value.Tag()&unreadableBit != 0 }
 
-func (s Session) size() int64 { return sessionSize(len(s.Name), s.Value.OriginalLen()) }
+func (s Session) size() int64 { return sessionSize(len(s.Name), s.Value) }
 
 func (t *Table) idOf(s Session) keyID { return keyID{t.groups[s.Group].DB, s.Key} }
 

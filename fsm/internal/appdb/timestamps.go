@@ -41,6 +41,9 @@ func (o *overlay) newRewrite(k *txKey) *Rewrite {
 	if k.Value.Type() != k.session.value.Type() || !isCheapToRewrite(k.Value) {
 		return nil
 	}
+	if k.Value.Type() == keyspace.TypeString && k.Value.Size() != k.session.value.Size() {
+		return nil
+	}
 	var field string
 	if k.Value.Type() == keyspace.TypeHash {
 		if len(o.args) != 3 { // key, field and value
@@ -48,8 +51,8 @@ func (o *overlay) newRewrite(k *txKey) *Rewrite {
 		}
 		field = o.args[1]
 	}
-	before, after := stringOrField(k.session.value, field), stringOrField(k.Value, field)
-	if len(before) != len(after) {
+	before, after := stringOrField(reveal(k.session.value), field), stringOrField(reveal(k.Value), field)
+	if len(before) != len(after) || before == "" {
 		return nil
 	}
 	return &Rewrite{Field: field, Old: before, New: after, touch: o.newTouch(k)}
@@ -110,7 +113,7 @@ func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) {
 		return
 	}
 	t.sessions.Rewrite(s.Ref, Content{
-		Key: s.Key, Name: string(s.Name), Location: t.groups.Location(s.Group), Value: k.blob, Timer: s.Timer,
+		Key: s.Key, Name: string(s.Name), Location: t.groups.Location(s.Group), Value: k.stored, Timer: s.Timer,
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // The value of a session key is one blob: a byte with the keyspace.Type, then the string, or the elements, each after
-// its length as a varint. Snapshots have the blob itself, and the arena has it as a compress.Value.
+// its length as a varint. Its stored form is a compress.Value of that blob.
 const maxValueBlob = 1 + contract.MaxApplicationValueBytes
 
 // unreadableBit in the first byte of a blob marks a session value that the application's framework profile could not
@@ -18,6 +18,20 @@ const maxValueBlob = 1 + contract.MaxApplicationValueBytes
 const unreadableBit = 0x80
 
 func blobValueType(firstByte byte) keyspace.Type { return keyspace.Type(firstByte &^ unreadableBit) }
+
+func blobTag(t keyspace.Type, unreadable bool) byte {
+	if unreadable {
+		return byte(t) | unreadableBit
+	}
+	return byte(t)
+}
+
+// storedForm encodes and compresses a value that is not opaque.
+func storedForm(v keyspace.Value, unreadable bool) compress.Value {
+	blob := encodeValue(v)
+	blob[0] = blobTag(v.Type(), unreadable)
+	return compress.Encode(blob)
+}
 
 func encodeValue(v keyspace.Value) []byte {
 	blob := append(make([]byte, 0, v.Size()), byte(v.Type()))
@@ -53,36 +67,43 @@ func decodeValue(blob []byte) keyspace.Value {
 	return v
 }
 
-// countElements returns the number of elements of a valid blob.
+// countElements returns the number of elements of a blob that is not empty, up to the first malformed one.
 func countElements(blob []byte) (count int) {
 	if blobValueType(blob[0]) == keyspace.TypeString {
 		return 1
 	}
 	for data := blob[1:]; len(data) > 0; count++ {
 		length, n := binary.Uvarint(data)
+		if n <= 0 || length > uint64(len(data)-n) {
+			break
+		}
 		data = data[n+int(length):]
 	}
 	return count
 }
 
-// isValidValue reports whether decodeValue accepts a blob.
-func isValidValue(blob []byte) bool {
-	if len(blob) == 0 || len(blob) > maxValueBlob {
+// isValidValue reports whether a stored form may enter the state. It decompresses nothing, so that a restart is fast: a
+// value that turns out to be malformed fails the commands that read it.
+func isValidValue(v compress.Value) bool {
+	if !v.HasValidHeader() || len(v) > maxValueBlob {
 		return false
 	}
-	return blobValueType(blob[0]) == keyspace.TypeString || decodeValue(blob) != nil
+	t := blobValueType(v.Tag())
+	if v.IsCompressed() {
+		return t.Valid()
+	}
+	return t == keyspace.TypeString || decodeValue(v) != nil
 }
-
-// ValueBytes returns the accounted size of a session key's value of the given length: what it occupies in the arena if
-// it does not compress. That is the same on all nodes, and reveals nothing about the content.
-func ValueBytes(length int) int64 { return mem.BlobSize(length + compress.MaxGrowth) }
 
 // sessionOverhead is the accounted size of a session without its name and value: records, index entries and its user.
 const sessionOverhead = 512
 
-func sessionSize(nameLength, blobLength int) int64 {
-	return sessionOverhead + int64(nameLength) + ValueBytes(blobLength)
+func sessionSize(nameLength int, v compress.Value) int64 {
+	return sessionOverhead + int64(nameLength) + mem.BlobSize(len(v))
 }
+
+// SessionKeyBytes returns what a session key counts against its application's quota.
+func SessionKeyBytes(name string, v keyspace.Value) int64 { return sessionSize(len(name), storedForm(v, false)) }
 
 // encodeNumbers returns a string value that holds numbers of 8 bytes each.
 func encodeNumbers(numbers ...uint64) keyspace.String {

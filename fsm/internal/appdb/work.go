@@ -93,6 +93,9 @@ func argumentsCost(op *fsmpb.Operation) keyspace.Work {
 	for _, arg := range op.Args {
 		work += 2 * keyspace.CopyCost(len(arg))
 	}
+	for _, hint := range op.Hints {
+		work += keyspace.CopyCost(len(hint.StoredValue))
+	}
 	return work
 }
 
@@ -123,8 +126,11 @@ func (k *txKey) commitCost() (work keyspace.Work) {
 	if !k.storesSession() {
 		return work + plainCommitCost + keyspace.CopyCost(len(k.name))
 	}
-	// Encoding costs less than decoding, but this way no session grows until it is too expensive to read.
 	work += sessionCommitCost + keyspace.CopyCost(len(k.name))
+	if _, isOpaque := k.Value.(*opaqueValue); isOpaque {
+		return work + 2*keyspace.CopyCost(k.Value.Size())
+	}
+	// Encoding costs less than decoding, but this way no session grows until it is too expensive to read.
 	return work + valueCost(k.Value.Type(), keyspace.ElementCount(k.Value), k.Value.Size())
 }
 

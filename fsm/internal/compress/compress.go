@@ -1,122 +1,115 @@
-// Package compress converts session values to and from the form that they have in memory. That form depends on the
-// version of the compression library, so it must never reach a snapshot, a result or the accounted bytes. See
-// docs/adr/0104-compression-of-session-values-in-memory.md.
+// Package compress converts session values to and from their stored form, which the log, snapshots, backups and memory
+// all hold. Replicas account for its size, so the encoder and its dictionary are part of the log format: a change of
+// either needs a new format level.
+//
+// A value is matched only against a fixed, public dictionary, never against itself. So text that an attacker puts into
+// a session does not shrink when it equals a secret there, as it would in the CRIME attack. See
+// docs/adr/0104-stored-form-of-session-values.md.
 //
 // All functions are safe for concurrent use.
 package compress
 
 import (
+	"encoding/base64"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"slices"
-	"sync"
-
-	"github.com/klauspost/compress/huff0"
-	"github.com/klauspost/compress/s2"
 )
 
-// Value is an encoded value. Its first byte is one of these formats, and its second byte is the first of the original,
-// which holds the value's type.
+// Value is the stored form of an original, whose first byte is a tag without compressedBit. It is either the original
+// itself, or the tag with compressedBit, the original's length (2 bytes, little-endian) and a sequence of operations
+// that produce the bytes after the tag.
 type Value []byte
 
 const (
-	formatRaw     = iota // the rest of the original follows
-	formatS2             // the original's length (2 bytes) and an S2 block of the whole original follow
-	formatHuffman        // the original's length, the S2 block's length (2 bytes each) and the Huffman-coded block follow
-)
+	compressedBit = 0x40
+	headerBytes   = 3
 
-// MaxGrowth is the most bytes by which a Value exceeds the original.
-const MaxGrowth = 1
-
-const (
-	// MaxBytes is the size of the largest value that is compressed. It bounds how much the content of a value can affect
-	// the duration of a request.
+	// MaxBytes is the size of the largest original that is compressed. Larger ones are mostly the application's own data,
+	// which the dictionary lacks.
 	MaxBytes = 16 << 10
-	// A stage is used only if it saves this many bytes, because every read must reverse it.
-	minS2Saving      = 32
-	minHuffmanSaving = 64
 )
 
-var s2Dictionary = s2.MakeDict([]byte(dictionary), nil)
+// An operation begins with a varint that holds its count times four, plus its kind.
+const (
+	opLiteral   = iota // count bytes follow
+	opBase64           // 3 × count bytes follow, which stand for their encoding in standard Base64
+	opBase64URL        // the same for the URL alphabet
+	opCopy             // an offset follows (2 bytes, little-endian), from which count bytes of the dictionary are copied
+	opKinds
+)
 
-// Encode encodes a value that is not empty.
-func Encode(original []byte) Value {
-	if len(original) > minS2Saving && len(original) <= MaxBytes {
-		block := s2Dictionary.Encode(nil, original)
-		header := binary.LittleEndian.AppendUint16([]byte{formatS2, original[0]}, uint16(len(original)))
-		coder := huffmanEncoders.Get().(*huff0.Scratch)
-		defer huffmanEncoders.Put(coder)
-		// An error means that the code does not shorten the block.
-		if coded, _, err := huff0.Compress4X(block, coder); err == nil && len(coded) <= len(block)-minHuffmanSaving {
-			header[0] = formatHuffman
-			return slices.Concat(binary.LittleEndian.AppendUint16(header, uint16(len(block))), coded)
-		}
-		if len(block) <= len(original)-minS2Saving {
-			return slices.Concat(header, block)
-		}
+// ErrMalformed means that Encode did not produce a Value.
+var ErrMalformed = errors.New("the stored value is malformed")
+
+// IsCompressed reports whether a Value that is not empty differs from its original.
+func (v Value) IsCompressed() bool { return v[0]&compressedBit != 0 }
+
+// HasValidHeader reports whether Tag and OriginalLen may be called. Decode can fail all the same.
+func (v Value) HasValidHeader() bool {
+	if len(v) == 0 || !v.IsCompressed() {
+		return len(v) > 0
 	}
-	return slices.Concat([]byte{formatRaw}, original)
+	return len(v) > headerBytes && len(v) < v.OriginalLen() && v.OriginalLen() <= MaxBytes
 }
 
-// FirstByte returns the first byte of the original.
-func (v Value) FirstByte() byte { return v[1] }
+// Tag returns the first byte of the original.
+func (v Value) Tag() byte { return v[0] &^ compressedBit }
 
-// OriginalLen returns the length of the original.
+// OriginalLen returns the length of the original, including its tag.
 func (v Value) OriginalLen() int {
-	if v[0] == formatRaw {
-		return len(v) - 1
+	if !v.IsCompressed() {
+		return len(v)
 	}
-	return int(binary.LittleEndian.Uint16(v[2:]))
+	return int(binary.LittleEndian.Uint16(v[1:]))
 }
 
-// Decode returns the original, which may share memory with v. It panics if Encode did not produce v.
-func (v Value) Decode() []byte {
-	if v[0] == formatRaw {
-		return v[1:]
+// Decode returns the original, which may share memory with v, or ErrMalformed.
+func (v Value) Decode() ([]byte, error) {
+	if !v.HasValidHeader() {
+		return nil, ErrMalformed
 	}
-	var huffmanErr error
-	block := []byte(v[4:])
-	if v[0] == formatHuffman {
-		block, huffmanErr = huffmanDecoder().Decompress4X(make([]byte, binary.LittleEndian.Uint16(block)), block[2:])
+	if !v.IsCompressed() {
+		return v, nil
 	}
-	original, err := s2Dictionary.Decode(nil, block)
-	mustSucceed(errors.Join(huffmanErr, err))
-	return original
+	length := v.OriginalLen()
+	original := append(make([]byte, 0, length), v.Tag())
+	for ops := []byte(v[headerBytes:]); len(ops) > 0; {
+		head, n := binary.Uvarint(ops)
+		if n <= 0 || head/opKinds > uint64(length-len(original)) {
+			return nil, ErrMalformed
+		}
+		var ok bool
+		original, ops, ok = decodeOperation(original, ops[n:], head)
+		if !ok || len(original) > length {
+			return nil, ErrMalformed
+		}
+	}
+	if len(original) != length {
+		return nil, ErrMalformed
+	}
+	return original, nil
 }
 
-// newHuffmanEncoder returns an encoder with a fixed code for tokens: about 6 bits for a character of either Base64
-// alphabet, and 11 for any other byte. S2 cannot shorten random tokens, and building a code for each value would take
-// several times as long as using this one.
-func newHuffmanEncoder() *huff0.Scratch {
-	var weights [256]uint32
-	for i := range weights {
-		weights[i] = 1
+// decodeOperation appends the output of an operation to dst, and returns what follows the operation in src. head is its
+// varint, which src no longer has.
+func decodeOperation(dst, src []byte, head uint64) (output, rest []byte, ok bool) {
+	kind, count := head%opKinds, int(head/opKinds)
+	operandBytes := [opKinds]int{opLiteral: count, opBase64: 3 * count, opBase64URL: 3 * count, opCopy: 2}[kind]
+	if operandBytes > len(src) {
+		return nil, nil, false
 	}
-	for _, c := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789" {
-		weights[c] = 64
+	operand, rest := src[:operandBytes], src[operandBytes:]
+	switch kind {
+	case opLiteral:
+		return append(dst, operand...), rest, true
+	case opBase64:
+		return base64.RawStdEncoding.AppendEncode(dst, operand), rest, true
+	case opBase64URL:
+		return base64.RawURLEncoding.AppendEncode(dst, operand), rest, true
 	}
-	for _, c := range "+/-_" {
-		weights[c] = 32
+	offset := int(binary.LittleEndian.Uint16(operand))
+	if offset+count > len(dictionary) {
+		return nil, nil, false
 	}
-	coder := &huff0.Scratch{Reuse: huff0.ReusePolicyMust}
-	mustSucceed(coder.BuildCTable(&weights))
-	return coder
-}
-
-var huffmanEncoders = sync.Pool{New: func() any { return newHuffmanEncoder() }}
-
-var huffmanDecoder = sync.OnceValue(func() *huff0.Decoder {
-	table, err := newHuffmanEncoder().AppendTable(nil)
-	mustSucceed(err)
-	coder, _, err := huff0.ReadTable(table, nil)
-	mustSucceed(err)
-	return coder.Decoder()
-})
-
-// mustSucceed panics on an error that no input can cause.
-func mustSucceed(err error) {
-	if err != nil {
-		panic(fmt.Errorf("compress: %w", err))
-	}
+	return append(dst, dictionary[offset:offset+count]...), rest, true
 }

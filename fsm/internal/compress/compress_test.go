@@ -2,10 +2,13 @@ package compress_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -46,14 +49,18 @@ func frameworkValues(t testing.TB) map[string][]byte {
 	return values
 }
 
-// roundTrip checks that original survives encoding, and returns the encoded size.
-func roundTrip(t testing.TB, original []byte) int {
+func tagged(data []byte) []byte { return append([]byte{0x81}, data...) }
+
+// roundTrip checks that data survives encoding, and returns the encoded size.
+func roundTrip(t testing.TB, data []byte) int {
 	t.Helper()
+	original := tagged(data)
 	v := compress.Encode(original)
-	if !bytes.Equal(v.Decode(), original) || v.FirstByte() != original[0] || v.OriginalLen() != len(original) {
+	decoded, err := v.Decode()
+	if err != nil || !bytes.Equal(decoded, original) || v.Tag() != original[0] || v.OriginalLen() != len(original) {
 		t.Errorf("a value of %d bytes changed: %.40q", len(original), original)
 	}
-	if len(v) > len(original)+compress.MaxGrowth {
+	if len(v) > len(original) {
 		t.Errorf("a value of %d bytes grew to %d", len(original), len(v))
 	}
 	return len(v)
@@ -78,8 +85,8 @@ func TestEncode_ShrinksFrameworkValues(t *testing.T) {
 
 func TestEncode_ShrinksRandomTokens(t *testing.T) {
 	t.Parallel()
-	for _, n := range []int{500, 1000, 16 << 10} {
-		if got := roundTrip(t, token(1, n)); got > n*85/100 {
+	for _, n := range []int{500, 1000, 16<<10 - 1} {
+		if got := roundTrip(t, token(1, n)); got > n*78/100 {
 			t.Errorf("a token of %d bytes takes %d", n, got)
 		}
 	}
@@ -88,7 +95,7 @@ func TestEncode_ShrinksRandomTokens(t *testing.T) {
 func TestEncode_KeepsOtherValuesRaw(t *testing.T) {
 	t.Parallel()
 	for name, value := range map[string][]byte{
-		"short": make([]byte, 32), "random": randomBytes(1, 2000), "large": make([]byte, 16<<10+1),
+		"short": token(1, 31), "random": randomBytes(1, 2000), "large": token(1, 16<<10),
 	} {
 		if got := roundTrip(t, value); got != len(value)+1 {
 			t.Errorf("%s: got %d bytes, want %d", name, got, len(value)+1)
@@ -116,7 +123,62 @@ func FuzzEncode(f *testing.F) {
 	for _, value := range frameworkValues(f) {
 		f.Add(value)
 	}
-	f.Fuzz(func(t *testing.T, original []byte) { roundTrip(t, append([]byte{1}, original...)) })
+	f.Fuzz(func(t *testing.T, data []byte) { roundTrip(t, data) })
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(compress.Encode(tagged(token(1, 600)))))
+	for _, value := range frameworkValues(f) {
+		f.Add([]byte(compress.Encode(tagged(value))))
+	}
+	f.Fuzz(func(t *testing.T, stored []byte) {
+		v := compress.Value(stored)
+		if original, err := v.Decode(); err == nil && len(original) != v.OriginalLen() {
+			t.Errorf("got %d bytes, but the header has %d", len(original), v.OriginalLen())
+		}
+	})
+}
+
+func TestDecode_RejectsTruncatedValues(t *testing.T) {
+	t.Parallel()
+	v := compress.Encode(tagged(slices.Concat(frameworkValues(t)["php-symfony"], token(1, 100))))
+	for length := range len(v) {
+		if _, err := v[:length].Decode(); !errors.Is(err, compress.ErrMalformed) {
+			t.Errorf("%d of %d bytes: %v", length, len(v), err)
+		}
+	}
+}
+
+// An attacker who can put text into a session must learn nothing from its size about the rest.
+func TestEncode_SizeDoesNotRevealCorrectGuess(t *testing.T) {
+	t.Parallel()
+	secret := string(token(1, 200))
+	size := func(guess string) int {
+		return roundTrip(t, []byte(`{"csrf":"`+secret+`","returnTo":"`+guess+`"}`))
+	}
+	for _, known := range []int{1, 8, 40, 200} {
+		wrong := string(token(2, known)) + strings.Repeat("A", 200-known)
+		right := secret[:known] + strings.Repeat("A", 200-known)
+		if size(right) != size(wrong) {
+			t.Errorf("%d correct characters take %d bytes, and wrong ones %d", known, size(right), size(wrong))
+		}
+	}
+}
+
+// Replicas of different releases must encode alike. A change of this digest needs a new format level.
+func TestEncode_IsFrozen(t *testing.T) {
+	t.Parallel()
+	const want = "599ecd7e766f751866110c00297620ef2350f20f0c7c5bddf75aa9bfe3f03ef5"
+	digest := sha256.New()
+	for seed := range byte(50) {
+		n := 40 * int(seed)
+		known := compress.Dictionary[n*2:][:n/4]
+		digest.Write(compress.Encode(tagged(slices.Concat(token(seed, n), []byte(known), randomBytes(seed, n/10)))))
+	}
+	digest.Write([]byte(compress.Dictionary))
+	if got := hex.EncodeToString(digest.Sum(nil)); got != want {
+		t.Errorf("the digest of the encoded values is %s, want %s", got, want)
+	}
 }
 
 func BenchmarkValue(b *testing.B) {
@@ -124,6 +186,7 @@ func BenchmarkValue(b *testing.B) {
 	for name, original := range map[string][]byte{
 		"spring": values["java-security-context"], "symfony": values["php-symfony"], "token": token(1, 1100),
 	} {
+		original = tagged(original)
 		v := compress.Encode(original)
 		b.Run(name+"/encode", func(b *testing.B) {
 			for b.Loop() {
@@ -132,7 +195,7 @@ func BenchmarkValue(b *testing.B) {
 		})
 		b.Run(name+"/decode", func(b *testing.B) {
 			for b.Loop() {
-				v.Decode()
+				_, _ = v.Decode()
 			}
 		})
 	}

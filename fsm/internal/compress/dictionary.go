@@ -3,8 +3,7 @@ package compress
 // dictionary is the text that frameworks write into every session: class descriptors, field names and syntax. It has no
 // data of any user. The output of internal/profile/testdata's programs shows most of it in context.
 //
-// Compressed values never leave the process, so the dictionary can change in any release. Where text occurs twice, the
-// encoder finds the later occurrence.
+// The dictionary is part of the log format, and must stay below 64 KiB.
 const dictionary = nodeJS + python + ruby + laravel + symfony + springOIDC + springSession + springFormLogin
 
 const nodeJS = `{"cookie":{"expires":"","originalMaxAge":null,"originalExpires":"","sameSite":null,"secure":false,` +

@@ -1,0 +1,4 @@
+package compress
+
+// Dictionary exposes the dictionary.
+const Dictionary = dictionary
