@@ -311,3 +311,37 @@ func execOnSession(t *testing.T, k contract.Keyspace, line string) keyspace.Repl
 	}
 	return r.Replies[0]
 }
+
+func TestOpenKeyspace_RevokedKeyReachesNoDataAtLaggingNode(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	leader := c.leader()
+	lagging := (leader + 1) % 3
+	created, err := c.nodes[lagging].CreateApplication(t.Context(), byOperator, session.Application{Name: "shop"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.nodes[lagging].OpenKeyspace(t.Context(), with(created.Key), ""); err != nil {
+		t.Fatal(err)
+	}
+	c.isolate(lagging)
+	revokeAll := session.UserSessionFilter{Permanent: true}
+	if _, err := c.nodes[leader].RevokeUserSessions(t.Context(), byOperator, "shop", revokeAll); err != nil {
+		t.Fatal(err)
+	}
+	var requests sync.WaitGroup
+	for _, command := range []contract.Command{{Name: "get", Args: []string{"k"}}, {Name: "incr", Args: []string{"k"}}} {
+		requests.Go(func() {
+			k, err := c.nodes[lagging].OpenKeyspace(t.Context(), with(created.Key), "")
+			if err == nil {
+				err = k.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{command}}})[0].Err
+			}
+			if session.CodeOf(err) != session.CodeUnauthenticated {
+				t.Errorf("%s with a revoked key: %v, want unauthenticated", command.Name, err)
+			}
+		})
+	}
+	c.admin(leader) // a round trip, during which the requests start
+	c.heal()
+	requests.Wait()
+}

@@ -105,6 +105,8 @@ func (sc *scenario) step(line string) (result string) {
 		for i := range n {
 			result = sc.step(strings.ReplaceAll(rest, "$i", strconv.Itoa(i)))
 		}
+	case "@connect":
+		sc.connect()
 	case "@other":
 		return sc.exec(sc.other, arg, nil)
 	case "@watch":
