@@ -479,7 +479,7 @@ func (d *consoleFixture) crawledBlog() {
 	d.must(err)
 	for i := range 20 {
 		name := fmt.Sprintf("sess:%032d", i)
-		if i < 8 {
+		if i < 6 {
 			name = fmt.Sprint("page:", i)
 		}
 		_, err := nodetest.Exec(d.service, blog.Key, "set", name, `{"cookie":{},"text":"`+strings.Repeat("x", 100_000)+`"}`)
