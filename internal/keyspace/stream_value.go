@@ -72,7 +72,7 @@ func countStreamFields(entry string) (n int) {
 	return n
 }
 
-// stream keeps each entry as one string, so that the tree knows their total size and a trim takes O(log n). It is not a
+// stream keeps each entry as one string, so that it knows its size after a trim without visiting them. It is not a
 // collection, because it may be empty.
 type stream struct {
 	StreamHeader
