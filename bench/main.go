@@ -25,13 +25,14 @@ func main() {
 	}
 }
 
-// report is the result of a run. It has one of Rows, Bulk, Views, Sizing, Logouts and Pressure.
+// report is the result of a run. It has one of Rows, Bulk, Views, Sizing, Capacity, Logouts and Pressure.
 type report struct {
 	Configurations []string      `json:"configurations"`
 	Rows           []row         `json:"rows,omitempty"`
 	Bulk           []bulkRow     `json:"bulk,omitempty"`
 	Views          []viewRow     `json:"page_views,omitempty"`
 	Sizing         []sizingRow   `json:"sizing,omitempty"`
+	Capacity       []capacityRow `json:"capacity,omitempty"`
 	Logouts        []logoutRow   `json:"logouts,omitempty"`
 	Pressure       []pressureRow `json:"pressure,omitempty"`
 	LockHold       *lockHold     `json:"lock_hold,omitempty"` // with Pressure
@@ -82,6 +83,8 @@ func (o options) modeWithOwnTargets() func(context.Context, *testbed, *report, i
 		return o.measurePageViews
 	case o.sizing:
 		return o.measureSizing
+	case o.capacity:
+		return o.measureCapacity
 	case o.underPressure:
 		return o.measurePressure
 	}
@@ -126,6 +129,8 @@ func (r *report) print(out io.Writer, asJSON bool) error {
 		printViews(out, r.Views)
 	case len(r.Sizing) > 0:
 		printSizing(out, r.Sizing)
+	case len(r.Capacity) > 0:
+		printCapacity(out, r.Capacity)
 	case len(r.Logouts) > 0:
 		printLogouts(out, r.Logouts)
 	case len(r.Pressure) > 0:

@@ -30,6 +30,7 @@ type options struct {
 
 	pageViews bool
 	sizing    bool
+	capacity  bool
 	views     viewOptions
 
 	underPressure bool
@@ -75,6 +76,7 @@ func (o *options) defineViewFlags(flags *flag.FlagSet) *string {
 	v := &o.views
 	flags.BoolVar(&o.pageViews, "page-views", false, "instead of the table: measure page views with open-loop arrivals")
 	flags.BoolVar(&o.sizing, "sizing", false, "instead of the table: measure the memory, disk and restart of one node")
+	flags.BoolVar(&o.capacity, "capacity", false, "instead of the table: fill 1 GiB with sessions, beside Redis")
 	flags.IntVar(&v.sessions, "sessions", 300_000, "with -page-views or -sizing: number of sessions")
 	flags.IntVar(&v.rate, "rate", 2000, "with -page-views: views per second")
 	flags.DurationVar(&v.duration, "duration", 5*time.Second, "with -page-views: length of each run")
@@ -86,7 +88,7 @@ func (o *options) defineViewFlags(flags *flag.FlagSet) *string {
 	for _, f := range frameworks() {
 		names = append(names, f.name)
 	}
-	return flags.String("frameworks", strings.Join(names, ","), "with -page-views or -sizing: frameworks")
+	return flags.String("frameworks", strings.Join(names, ","), "with -page-views, -sizing or -capacity: frameworks")
 }
 
 // parseViewFlags parses -frameworks and validates the other flags of -page-views.
@@ -106,6 +108,8 @@ func (o *options) parseViewFlags(names string) error {
 		return errors.New("-page-views and -sizing require -store raft")
 	case o.sizing && (o.pageViews || v.sessions < 1):
 		return errors.New("-sizing excludes -page-views, and needs at least one session")
+	case o.capacity && (o.pageViews || o.sizing || o.logouts || o.underPressure || o.store != "raft"):
+		return errors.New("-capacity excludes -page-views, -sizing, -logouts, -pressure and -store")
 	case o.logouts && (o.pageViews || o.sizing || o.store != "raft"):
 		return errors.New("-logouts excludes -page-views, -sizing and -store")
 	case v.rtt < 0 || v.thinkTime < 0:

@@ -70,11 +70,20 @@ func (t *testbed) startRedis(ctx context.Context, p *target, address string, set
 // redisSingle starts a Redis without replicas that keeps everything in memory.
 func (t *testbed) redisSingle(ctx context.Context, p *target) error {
 	p.description = "get, get16: GET"
+	return t.startSingleRedis(ctx, p, "--appendonly", "no")
+}
+
+// redisLimited starts a Redis without replicas that fits into capacityMemory, and that a restart loses nothing of.
+func (t *testbed) redisLimited(ctx context.Context, p *target) error {
+	return t.startSingleRedis(ctx, p, "--appendonly", "yes", "--maxmemory", fmt.Sprint(capacityMemory/4*3))
+}
+
+func (t *testbed) startSingleRedis(ctx context.Context, p *target, settings ...string) error {
 	addresses, err := t.addresses(1)
 	if err != nil {
 		return err
 	}
-	if err := t.startRedis(ctx, p, addresses[0], "--appendonly", "no"); err != nil {
+	if err := t.startRedis(ctx, p, addresses[0], settings...); err != nil {
 		return err
 	}
 	p.urls = []string{"redis://" + addresses[0]}

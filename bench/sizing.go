@@ -112,14 +112,11 @@ func snapshotBytes(backup io.Reader) (int64, error) {
 }
 
 func (r *sizingRow) measureRestart(ctx context.Context, p *target) error {
-	begin, old := time.Now(), p.servers[0]
-	old.stop()
-	restarted, err := startServer(ctx, old.command.Dir, old.command.Env, old.command.Path, old.command.Args[1:]...)
-	if err != nil {
+	begin := time.Now()
+	if err := p.restartFirstServer(ctx); err != nil {
 		return err
 	}
-	p.servers[0] = restarted
-	err = awaitFor(ctx, restartTimeout, p.servers, func(ctx context.Context) error {
+	err := awaitFor(ctx, restartTimeout, p.servers, func(ctx context.Context) error {
 		return p.requireSessions(ctx, r.Sessions)
 	})
 	if err == nil {

@@ -117,6 +117,17 @@ func (t *target) stop() {
 	wait.Wait()
 }
 
+// restartFirstServer kills the first server and starts it again with its data.
+func (t *target) restartFirstServer(ctx context.Context) error {
+	old := t.servers[0]
+	old.stop()
+	restarted, err := startServer(ctx, old.command.Dir, old.command.Env, old.command.Path, old.command.Args[1:]...)
+	if err == nil {
+		t.servers[0] = restarted
+	}
+	return err
+}
+
 // ready waits until every store can create and check a session.
 func (t *target) ready(ctx context.Context) error {
 	for _, store := range t.stores {
@@ -188,7 +199,7 @@ func (t *testbed) addresses(n int) ([]string, error) {
 // start builds and starts the named target. A name with an @ is an earlier commit of Hydrastore.
 func (t *testbed) start(ctx context.Context, name string) (*target, error) {
 	launch := map[string]func(context.Context, *target) error{
-		"etcd": t.etcd, "redis": t.redis, "redis-single": t.redisSingle, "echo": t.echo,
+		"etcd": t.etcd, "redis": t.redis, "redis-single": t.redisSingle, "redis-limited": t.redisLimited, "echo": t.echo,
 	}[name]
 	if launch == nil {
 		launch = t.hydrastore
