@@ -166,7 +166,7 @@ func (n *decodedSession) decodeRights(m *fsmpb.StoredSession) *session.Error {
 
 func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clockMS int64, b recordBounds) *session.Error {
 	idleMS := m.GetIdleMs()
-	idleErr := check.Range("idle_ms", idleMS, 0, contract.MaxTimeout.Milliseconds())
+	idleErr := check.Range("idle_ms", idleMS, 0, contract.MaxSessionKeyTTL.Milliseconds())
 	if m.Value == nil { // the TTL of a session key has no minimum
 		idleErr = checkIdleOverride("idle_ms", idleMS)
 	}

@@ -32,9 +32,12 @@ const (
 	MaxSessions          = 1 << 25                   // per cluster; also the highest configurable session limit
 	MaxSessionsPerOwner  = 10_000                    // the highest limit on one user's or one address's sessions
 	MaxTimeout           = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
-	MinIdleTimeout       = time.Second
-	MaxRetiredKeys       = 16        // earlier keys remembered per session
-	MaxRotateGrace       = time.Hour // upper bound of a policy's rotate_grace_s
+	// MaxSessionKeyTTL is what a longer TTL of a session key is shortened to. It fits a time.Duration, and exceeds the
+	// 2^32 seconds that libraries use for "never".
+	MaxSessionKeyTTL = 200 * 365 * 24 * time.Hour
+	MinIdleTimeout   = time.Second
+	MaxRetiredKeys   = 16        // earlier keys remembered per session
+	MaxRotateGrace   = time.Hour // upper bound of a policy's rotate_grace_s
 )
 
 const (

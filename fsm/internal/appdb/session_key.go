@@ -223,7 +223,7 @@ func (o *overlay) content(k *txKey) Content {
 	case !k.renewed && k.continues != nil:
 		c.Timer = k.continues.timer
 	default:
-		ttlMS := min(max(k.ExpireAt-o.now, 1), contract.MaxTimeout.Milliseconds())
+		ttlMS := min(max(k.ExpireAt-o.now, 1), contract.MaxSessionKeyTTL.Milliseconds())
 		c.Timer = Timer{UsedMS: o.t.env.ClockMS, TTLMS: ttlMS}
 		c.HasNewTTL = true
 	}

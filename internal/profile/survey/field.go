@@ -50,10 +50,11 @@ var fieldRanks = []struct {
 	{regexp.MustCompile(`email(?:address)?$`), nil, rankEmail},
 }
 
-// otherPerson matches the words of fields that name a user who is not logged in, or not yet.
+// otherPerson matches the words of fields that name a user who is not logged in, or not yet, and of those that
+// hold a visitor's input.
 var otherPerson = regexp.MustCompile(
 	`^(?:impersonat.*|original|previous|last|old|pending|partial|target|invite.*|reset|flash|guest|anon.*|visitor|` +
-		`mfa|otp|totp|tfa|factor|unverified)$`)
+		`mfa|otp|totp|tfa|factor|unverified|form|input|params|query|draft)$`)
 
 // wholeUserID matches a value that is nothing but the id of a user: a number that is no Unix time, a UUID or an
 // address.

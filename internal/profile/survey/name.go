@@ -43,7 +43,7 @@ func variableSpans(name, user string) (spans []span) {
 	return spans
 }
 
-// variableSpan strips the words from both ends of a segment.
+// variableSpan strips the words from both ends of a segment. One with an e-mail address is variable as a whole.
 func variableSpan(segment, user string) (s span, ok bool) {
 	tokens := tokenSyntax.FindAllStringIndex(urlEscape.ReplaceAllString(segment, "%%%"), -1)
 	first, last := len(tokens), -1
@@ -54,7 +54,8 @@ func variableSpan(segment, user string) (s span, ok bool) {
 			first, last = min(first, i), i
 		}
 	}
-	if user != "" && segment == user {
+	isAddress := strings.Index(segment, "@") > 0
+	if isAddress || (user != "" && segment == user) {
 		return span{0, len(segment)}, true
 	}
 	if first > 0 && segment[tokens[first-1][0]:tokens[first-1][1]] == user {

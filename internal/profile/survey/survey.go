@@ -88,7 +88,8 @@ type finding struct {
 	format      format
 	rank, count int
 	example     example
-	user        string // in the example
+	user        string   // in the example
+	neighbours  []string // the paths of all findings in the example
 }
 
 // New returns an empty survey of an application with the given settings. All decoding together is charged at most
@@ -235,10 +236,14 @@ func (h *shape) addValue(e example, f format, hasTTL bool, findings []*finding) 
 	if _, known := h.examples[f]; !known && f.encoding != "" && len(h.examples) < maxEncodings {
 		h.examples[f] = e
 	}
+	var paths []string
+	for _, found := range findings[:min(len(findings), maxFindings)] {
+		paths = append(paths, found.path)
+	}
 	for _, found := range findings {
 		key := found.framework + " " + found.path
 		if h.findings[key] == nil && len(h.findings) < maxFindings {
-			found.example, found.format = e, f
+			found.example, found.format, found.neighbours = e, f, paths
 			h.findings[key] = found
 		}
 		if known := h.findings[key]; known != nil {
@@ -251,8 +256,24 @@ func compareFindings(a, b *finding) int {
 	return cmp.Or(b.rank-a.rank, b.count-a.count, cmp.Compare(a.path, b.path), cmp.Compare(a.framework, b.framework))
 }
 
+// rankedFindings returns the findings that are no outliers, the most likely first.
 func (h *shape) rankedFindings() []*finding {
-	return slices.SortedFunc(maps.Values(h.findings), compareFindings)
+	return slices.DeleteFunc(slices.SortedFunc(maps.Values(h.findings), compareFindings), h.isOutlier)
+}
+
+// outlierRatio is how much more common another field must be to make one an outlier.
+const outlierRatio = 4
+
+// isOutlier reports whether a field is rare, and occurs without a far more common one. The user's id accompanies the
+// other fields of a login, so such a field is rather what a few visitors have entered.
+func (h *shape) isOutlier(found *finding) bool {
+	for _, other := range h.findings {
+		isFarMoreCommon := other.count >= outlierRatio*found.count
+		if found.path != "" && other.path != "" && isFarMoreCommon && !slices.Contains(found.neighbours, other.path) {
+			return true
+		}
+	}
+	return false
 }
 
 // Report describes the keys that were added. It has a proposal only if the current settings find no user in them.

@@ -280,3 +280,29 @@ func FuzzSurvey(f *testing.F) {
 		}
 	})
 }
+
+func TestReport_PrefersFieldOfMostLogins(t *testing.T) {
+	t.Parallel()
+	for rare, want := range map[string]string{
+		`{"checkout":{"user_id":"7"}}`:     "username", // without the common field
+		`{"username":"ann","user_id":"7"}`: "user_id",
+	} {
+		keys := []key{text("app_session:"+hexID, rare)}
+		for i := range 20 {
+			keys = append(keys, text(fmt.Sprintf("app_session:%s%02d", hexID[2:], i), `{"username":"ann"}`))
+		}
+		if got := surveyOf(t, profile.Options{}, keys...).Shapes[0].UserFields; len(got) == 0 || got[0] != want {
+			t.Errorf("beside %s: got the fields %q, want %s first", rare, got, want)
+		}
+	}
+}
+
+func TestReport_HidesAddressInKeyName(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"session:alice.smith@example.com:" + hexID, "alice@example.com:session:" + hexID} {
+		report := surveyOf(t, profile.Options{}, text(name, `{"user_id":1}`))
+		if got := fmt.Sprint(report.Shapes, report.Proposal); report.Proposal == nil || strings.Contains(got, "alice") {
+			t.Errorf("%s: got %s, want a proposal without the address", name, got)
+		}
+	}
+}
