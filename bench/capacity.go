@@ -32,7 +32,7 @@ type capacityRow struct {
 func (o options) measureCapacity(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
 	l.redisServer = testutil.ToolPath("redis", "bin", "redis-server")
 	l.nodes = 1
-	l.settings = append([]string{fmt.Sprintf("--limits-memory=%d", capacityMemory)}, l.settings...)
+	l.settings = append([]string{fmt.Sprintf("--limits-memory=%dMiB", capacityMemory>>20)}, l.settings...)
 	for _, f := range o.views.frameworks {
 		if f.native {
 			continue // Redis has no such sessions

@@ -109,7 +109,7 @@ func TestDecode_UnknownFieldStopsNode(t *testing.T) {
 	messages := fsmpb.File_fsm_proto.Messages()
 	for i := range messages.Len() {
 		name := messages.Get(i).FullName()
-		results := "Result Rejection SessionState Successor TransactResult Outcome LoadedSession Reply"
+		results := "Result Rejection SessionState Successor TransactResult Outcome LoadedSession KeyName Reply"
 		if !visited[name] && !slices.Contains(strings.Fields(results), string(name.Name())) {
 			t.Errorf("no golden step holds a %s", name)
 		}

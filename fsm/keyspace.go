@@ -55,3 +55,6 @@ func EncodeStoredValue(tx *fsmpb.Transaction, args []string) { appdb.EncodeStore
 
 // SessionKeyBytes returns what a session key counts against its application's quota.
 func SessionKeyBytes(name string, v keyspace.Value) int64 { return appdb.SessionKeyBytes(name, v) }
+
+// MaxWorkOf returns the most work that apply does for a transaction.
+func MaxWorkOf(tx *fsmpb.Transaction) keyspace.Work { return appdb.MaxWorkOf(tx) }

@@ -61,7 +61,7 @@ func (t *speculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, erro
 	case a != t.script.Application():
 		return keyspace.Reply{}, session.Errorf(session.CodeUnavailable, "the node installed a snapshot; try again")
 	}
-	return t.script.Run(op, readLock(context.Background(), t.m)) // MaxWork bounds a transaction with scripts
+	return t.script.Run(op, readLock(context.Background(), t.m)) // MaxScriptWork bounds the run
 }
 
 // EarliestTime implements SpeculativeTx.

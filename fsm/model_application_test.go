@@ -44,10 +44,10 @@ func (s *modelSession) isAnonymous() bool {
 
 // recordEnd records the end of an application session, which is final unless it was idle.
 func (m *model) recordEnd(s *modelSession, cause fsm.SessionEndCause) {
-	if s.value == nil || s.isAnonymous() {
+	if s.value == nil || !m.mayBeBanned(s.value.of, s.user.name) {
 		return
 	}
-	if cause != fsm.CauseIdle && cause != fsm.CauseInactive {
+	if cause != fsm.CauseIdle && cause != fsm.CauseInactive && !s.isAnonymous() {
 		m.addTombstone(s)
 	}
 	if s.revoked || cause == fsm.CauseUser || cause == fsm.CauseRevoked || cause == fsm.CauseProvider {
@@ -73,7 +73,13 @@ func (m *model) ban(s *modelSession) {
 }
 
 func (m *model) awaitsBan(s *modelSession) bool {
-	return s != nil && s.value != nil && !s.isAnonymous() && !m.alive(s) && (s.revoked || m.endCause(s) == fsm.CauseUser)
+	isRevoked := s != nil && s.value != nil && !m.alive(s) && (s.revoked || m.endCause(s) == fsm.CauseUser)
+	return isRevoked && m.mayBeBanned(s.value.of, s.user.name)
+}
+
+// mayBeBanned is false for the anonymous owner of an application whose users are recognised.
+func (m *model) mayBeBanned(app *modelUser, user string) bool {
+	return user != app.name+"/" || !m.recognisesUsers(app)
 }
 
 func (m *model) banRevoked() {
@@ -83,6 +89,9 @@ func (m *model) banRevoked() {
 }
 
 func (m *model) isBanned(k foundKey, user string) bool {
+	if !m.mayBeBanned(m.users[k.application], user) {
+		return false
+	}
 	return m.bans[modelBan{k.modelAppKey, user}] > m.clock || (m.awaitsBan(k.ended) && k.ended.user.name == user)
 }
 
@@ -367,7 +376,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 	switch u := m.users[appUser]; {
 	case nx && old != nil:
 		return reply, ""
-	case !nx && (m.isBanned(k, owner) || m.isStale(k, op.Hints[0])):
+	case !nx && (m.isBanned(k, appUser) || m.isStale(k, op.Hints[0])):
 		m.removeEnded(k)
 		return keyspace.OK(), ""
 	case owner == of.name+"/":
@@ -381,7 +390,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		return reply, malformedOperation
 	case u != nil && u.disabled:
 		return reply, "NOPERM the user of this session is disabled"
-	case m.isBanned(k, owner):
+	case m.isBanned(k, appUser):
 		return reply, revokedSession
 	}
 	m.replace(k, owner == "")

@@ -14,7 +14,7 @@ func configCommands() []commandSpec {
 	return []commandSpec{
 		{name: "config", arity: -2},
 		{name: "config|get", arity: -3, flags: buildsReport, prepare: keyspaceCommandsForConfigGet, run: (*conn).configGet},
-		{name: "config|set", arity: -4, prepare: keyspaceCommandsForConfigSet, run: (*conn).configSet},
+		{name: "config|set", arity: -4, flags: hasCredentials, prepare: keyspaceCommandsForConfigSet, run: (*conn).configSet},
 	}
 }
 

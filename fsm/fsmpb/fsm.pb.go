@@ -709,7 +709,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{99, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{100, 0}
 }
 
 // Entry is the payload of one log entry. An entry without batches is a tick, which only advances the clock.
@@ -9088,6 +9088,7 @@ type Outcome struct {
 	Aborted       bool                   `protobuf:"varint,2,opt,name=aborted,proto3" json:"aborted,omitempty"`
 	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	Loaded        []*LoadedSession       `protobuf:"bytes,5,rep,name=loaded,proto3" json:"loaded,omitempty"`
+	Unparsed      []*KeyName             `protobuf:"bytes,6,rep,name=unparsed,proto3" json:"unparsed,omitempty"` // session keys that got a value for which the transaction had no OwnerHint
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9150,6 +9151,65 @@ func (x *Outcome) GetLoaded() []*LoadedSession {
 	return nil
 }
 
+func (x *Outcome) GetUnparsed() []*KeyName {
+	if x != nil {
+		return x.Unparsed
+	}
+	return nil
+}
+
+type KeyName struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Db            uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`
+	Name          []byte                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyName) Reset() {
+	*x = KeyName{}
+	mi := &file_fsm_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyName) ProtoMessage() {}
+
+func (x *KeyName) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyName.ProtoReflect.Descriptor instead.
+func (*KeyName) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *KeyName) GetDb() uint32 {
+	if x != nil {
+		return x.Db
+	}
+	return 0
+}
+
+func (x *KeyName) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
 // LoadedSession is a session key that was read.
 type LoadedSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9162,7 +9222,7 @@ type LoadedSession struct {
 
 func (x *LoadedSession) Reset() {
 	*x = LoadedSession{}
-	mi := &file_fsm_proto_msgTypes[94]
+	mi := &file_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9174,7 +9234,7 @@ func (x *LoadedSession) String() string {
 func (*LoadedSession) ProtoMessage() {}
 
 func (x *LoadedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[94]
+	mi := &file_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9187,7 +9247,7 @@ func (x *LoadedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadedSession.ProtoReflect.Descriptor instead.
 func (*LoadedSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *LoadedSession) GetDb() uint32 {
@@ -9224,7 +9284,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_fsm_proto_msgTypes[95]
+	mi := &file_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9236,7 +9296,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[95]
+	mi := &file_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9249,7 +9309,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Reply) GetKind() uint32 {
@@ -9290,7 +9350,7 @@ type SetFormatLevel struct {
 
 func (x *SetFormatLevel) Reset() {
 	*x = SetFormatLevel{}
-	mi := &file_fsm_proto_msgTypes[96]
+	mi := &file_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9302,7 +9362,7 @@ func (x *SetFormatLevel) String() string {
 func (*SetFormatLevel) ProtoMessage() {}
 
 func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[96]
+	mi := &file_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9315,7 +9375,7 @@ func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFormatLevel.ProtoReflect.Descriptor instead.
 func (*SetFormatLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetFormatLevel) GetLevel() uint32 {
@@ -9333,7 +9393,7 @@ type NoOp struct {
 
 func (x *NoOp) Reset() {
 	*x = NoOp{}
-	mi := &file_fsm_proto_msgTypes[97]
+	mi := &file_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9345,7 +9405,7 @@ func (x *NoOp) String() string {
 func (*NoOp) ProtoMessage() {}
 
 func (x *NoOp) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[97]
+	mi := &file_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9358,7 +9418,7 @@ func (x *NoOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoOp.ProtoReflect.Descriptor instead.
 func (*NoOp) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 // ReportBackup records in the audit log that an admin or an operator starts a backup.
@@ -9371,7 +9431,7 @@ type ReportBackup struct {
 
 func (x *ReportBackup) Reset() {
 	*x = ReportBackup{}
-	mi := &file_fsm_proto_msgTypes[98]
+	mi := &file_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9383,7 +9443,7 @@ func (x *ReportBackup) String() string {
 func (*ReportBackup) ProtoMessage() {}
 
 func (x *ReportBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[98]
+	mi := &file_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9396,7 +9456,7 @@ func (x *ReportBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBackup.ProtoReflect.Descriptor instead.
 func (*ReportBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ReportBackup) GetCaller() *Caller {
@@ -9419,7 +9479,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[99]
+	mi := &file_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9431,7 +9491,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[99]
+	mi := &file_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9444,7 +9504,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -9489,7 +9549,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_fsm_proto_msgTypes[100]
+	mi := &file_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9501,7 +9561,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[100]
+	mi := &file_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9514,7 +9574,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Rejection) GetCode() string {
@@ -9563,7 +9623,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[101]
+	mi := &file_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9575,7 +9635,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[101]
+	mi := &file_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9588,7 +9648,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -9628,7 +9688,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[102]
+	mi := &file_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9640,7 +9700,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[102]
+	mi := &file_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9653,7 +9713,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Result) GetRejection() *Rejection {
@@ -9843,7 +9903,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[103]
+	mi := &file_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9855,7 +9915,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[103]
+	mi := &file_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9868,7 +9928,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -10898,12 +10958,16 @@ const file_fsm_proto_rawDesc = "" +
 	"\x0eTransactResult\x126\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x1a.hydrastore.fsm.v1.OutcomeR\boutcomes\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12&\n" +
-	"\x0fneeds_more_work\x18\x03 \x01(\bR\rneedsMoreWork\"\xa7\x01\n" +
+	"\x0fneeds_more_work\x18\x03 \x01(\bR\rneedsMoreWork\"\xdf\x01\n" +
 	"\aOutcome\x122\n" +
 	"\areplies\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.ReplyR\areplies\x12\x18\n" +
 	"\aaborted\x18\x02 \x01(\bR\aaborted\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x128\n" +
-	"\x06loaded\x18\x05 \x03(\v2 .hydrastore.fsm.v1.LoadedSessionR\x06loaded\"S\n" +
+	"\x06loaded\x18\x05 \x03(\v2 .hydrastore.fsm.v1.LoadedSessionR\x06loaded\x126\n" +
+	"\bunparsed\x18\x06 \x03(\v2\x1a.hydrastore.fsm.v1.KeyNameR\bunparsed\"-\n" +
+	"\aKeyName\x12\x0e\n" +
+	"\x02db\x18\x01 \x01(\rR\x02db\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\fR\x04name\"S\n" +
 	"\rLoadedSession\x12\x0e\n" +
 	"\x02db\x18\x01 \x01(\rR\x02db\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\x06R\vfingerprint\x12\x10\n" +
@@ -11062,7 +11126,7 @@ func file_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 104)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
 var file_fsm_proto_goTypes = []any{
 	(Role)(0),                    // 0: hydrastore.fsm.v1.Role
 	(AttributesWriter)(0),        // 1: hydrastore.fsm.v1.AttributesWriter
@@ -11170,16 +11234,17 @@ var file_fsm_proto_goTypes = []any{
 	(*Incident)(nil),             // 103: hydrastore.fsm.v1.Incident
 	(*TransactResult)(nil),       // 104: hydrastore.fsm.v1.TransactResult
 	(*Outcome)(nil),              // 105: hydrastore.fsm.v1.Outcome
-	(*LoadedSession)(nil),        // 106: hydrastore.fsm.v1.LoadedSession
-	(*Reply)(nil),                // 107: hydrastore.fsm.v1.Reply
-	(*SetFormatLevel)(nil),       // 108: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),                 // 109: hydrastore.fsm.v1.NoOp
-	(*ReportBackup)(nil),         // 110: hydrastore.fsm.v1.ReportBackup
-	(*LoginFailed)(nil),          // 111: hydrastore.fsm.v1.LoginFailed
-	(*Rejection)(nil),            // 112: hydrastore.fsm.v1.Rejection
-	(*Successor)(nil),            // 113: hydrastore.fsm.v1.Successor
-	(*Result)(nil),               // 114: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),         // 115: hydrastore.fsm.v1.SessionState
+	(*KeyName)(nil),              // 106: hydrastore.fsm.v1.KeyName
+	(*LoadedSession)(nil),        // 107: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),                // 108: hydrastore.fsm.v1.Reply
+	(*SetFormatLevel)(nil),       // 109: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                 // 110: hydrastore.fsm.v1.NoOp
+	(*ReportBackup)(nil),         // 111: hydrastore.fsm.v1.ReportBackup
+	(*LoginFailed)(nil),          // 112: hydrastore.fsm.v1.LoginFailed
+	(*Rejection)(nil),            // 113: hydrastore.fsm.v1.Rejection
+	(*Successor)(nil),            // 114: hydrastore.fsm.v1.Successor
+	(*Result)(nil),               // 115: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),         // 116: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
 	13,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
@@ -11194,8 +11259,8 @@ var file_fsm_proto_depIdxs = []int32{
 	52,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
 	53,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
 	55,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	108, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	109, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	109, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	110, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
 	30,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
 	54,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
 	38,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
@@ -11208,8 +11273,8 @@ var file_fsm_proto_depIdxs = []int32{
 	66,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
 	63,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
 	64,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
-	111, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	110, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
+	112, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	111, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
 	67,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
 	68,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
 	36,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
@@ -11339,27 +11404,28 @@ var file_fsm_proto_depIdxs = []int32{
 	102, // 154: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
 	100, // 155: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
 	105, // 156: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	107, // 157: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	106, // 158: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	107, // 159: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	17,  // 160: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	11,  // 161: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 162: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	112, // 163: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	115, // 164: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	58,  // 165: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	104, // 166: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	113, // 167: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 168: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	19,  // 169: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 170: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 171: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 172: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	173, // [173:173] is the sub-list for method output_type
-	173, // [173:173] is the sub-list for method input_type
-	173, // [173:173] is the sub-list for extension type_name
-	173, // [173:173] is the sub-list for extension extendee
-	0,   // [0:173] is the sub-list for field type_name
+	108, // 157: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	107, // 158: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	106, // 159: hydrastore.fsm.v1.Outcome.unparsed:type_name -> hydrastore.fsm.v1.KeyName
+	108, // 160: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	17,  // 161: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	11,  // 162: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 163: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	113, // 164: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	116, // 165: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	58,  // 166: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	104, // 167: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	114, // 168: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 169: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	19,  // 170: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 171: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 172: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 173: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	174, // [174:174] is the sub-list for method output_type
+	174, // [174:174] is the sub-list for method input_type
+	174, // [174:174] is the sub-list for extension type_name
+	174, // [174:174] is the sub-list for extension extendee
+	0,   // [0:174] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -11436,7 +11502,7 @@ func file_fsm_proto_init() {
 	file_fsm_proto_msgTypes[43].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[57].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[74].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[102].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[103].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
@@ -11451,7 +11517,7 @@ func file_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
 			NumEnums:      12,
-			NumMessages:   104,
+			NumMessages:   105,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

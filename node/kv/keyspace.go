@@ -43,6 +43,9 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction
 		if errors.Is(out.Err, fsm.ErrFlushTooLarge) || errors.Is(out.Err, fsm.ErrTooMuchWork) {
 			out = c.deleteInBatches(context.WithoutCancel(ctx), pipeline[i], out)
 		}
+		for _, key := range out.Unparsed {
+			c.updateOwner(ctx, key)
+		}
 		c.rememberSessionsRead(out.Loaded)
 		c.reportTransactionIncidents(pipeline[i], out)
 		results[i] = out.TransactionResult
@@ -119,6 +122,14 @@ func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.T
 	if next == stepReturn {
 		return outcomes
 	}
+	return append(outcomes, k.submitUntilDecided(ctx, batch[len(outcomes):], work)...)
+}
+
+// submitUntilDecided sends a non-empty prefix of transactions through the log, and retries after conflicts. work is
+// that of the first transaction, if it is known.
+func (k *authenticatedApp) submitUntilDecided(
+	ctx context.Context, batch []*fsmpb.Transaction, work keyspace.Work,
+) (outcomes []fsm.TxOutcome) {
 	for ticket := uint64(0); ; {
 		var more []fsm.TxOutcome
 		more, ticket = k.submitTransactions(ctx, k.planCommand(ctx, batch[len(outcomes):], work), ticket)

@@ -38,7 +38,15 @@ func (k *authenticatedApp) planCommand(
 // margin, because the state changes between the dry run and apply.
 func (c plannedCommand) workLimit() keyspace.Work {
 	const minMargin = 20_000 // the creation of a session, for example
-	return min(c.work+c.work/2+minMargin, fsm.MaxWork)
+	return min(c.work+c.work/2+minMargin, c.maxWork())
+}
+
+// maxWork returns the limit of the first transaction, which apply must be able to finish.
+func (c plannedCommand) maxWork() keyspace.Work {
+	if len(c.transactions) == 0 {
+		return fsm.MaxWork
+	}
+	return fsm.MaxWorkOf(c.transactions[0])
 }
 
 // submitPlanned submits a command. While even its first transaction exceeds the limit, it declares more work and
@@ -49,7 +57,7 @@ func (k *authenticatedApp) submitPlanned(
 	const growth = 8
 	for {
 		t := &fsmpb.Transact{Transactions: c.transactions, Ticket: ticket, MaxWork: uint64(c.workLimit())}
-		declared := min(c.work, fsm.MaxWork).Duration()
+		declared := min(c.work, c.maxWork()).Duration()
 		result, index, err := k.service.core.Submit(batching.WithWork(ctx, declared), k.transactCommand(t))
 		out := result.GetTransact()
 		if err != nil || !out.GetNeedsMoreWork() || len(out.Outcomes) > 0 {

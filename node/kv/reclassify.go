@@ -107,10 +107,15 @@ func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Op
 		}
 	}
 	hint := c.ownerHint(c.ExtractOwner(profile.ContentFromValue(k.Value)))
-	if k.IsSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
+	if k.IsSession && hasOwner(k, hint) {
 		return nil
 	}
 	return k.ConvertToSessionOperation(hint)
+}
+
+// hasOwner reports whether a session key already has what a hint says of its value.
+func hasOwner(k fsm.KeyInfo, hint *fsmpb.OwnerHint) bool {
+	return hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner)
 }
 
 // submitReclassificationBatch submits a batch of reclassification operations. It sets *incomplete if a key could not be

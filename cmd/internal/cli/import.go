@@ -95,8 +95,9 @@ func (p *Program) printImportSummary(s *importer.Summary, checkpointFile string)
 	printf(s.Unchanged, "unchanged since the last import")
 	printf(s.LoggedOut, "deleted: ended in Redis since the last import")
 	printf(s.Changed, "kept: changed in Hydrastore")
-	printf(s.Ended, "skipped: ended in Hydrastore (according to %s)", checkpointFile)
-	printf(s.TooLarge, "skipped: larger than 4 MiB or 100,000 elements")
+	printf(s.Ended, "skipped: ended in Hydrastore (according to %s, or deleted there in the last ten minutes)",
+		checkpointFile)
+	printf(s.TooLarge, "skipped: the value or the name is too large")
 	for _, reason := range slices.Sorted(maps.Keys(s.Rejected)) {
 		printf(s.Rejected[reason], "skipped: rejected by Hydrastore: %s", reason)
 	}

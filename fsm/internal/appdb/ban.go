@@ -11,8 +11,9 @@ import (
 )
 
 // A revocation leaves a ban, which blocks the session's user from its key for the session's TTL and cannot be lifted.
-// An unreadable value may hold any user, so its revocation also blocks all unreadable values from the key. That ban
-// names the application's anonymous owner. A ban with the zero key records a user's latest revocation.
+// An unreadable value may hold any user, and so may every value of an application whose users are not recognised. Its
+// revocation also blocks all such values from the key. That ban names the application's anonymous owner.
+// A ban with the zero key records a user's latest revocation.
 
 const (
 	// recentRevocation is how soon after a revocation a new session of the user is reported.
@@ -27,12 +28,17 @@ func banKey(key session.KeyHash, user userDigest) session.KeyHash {
 	return key
 }
 
+// mayHideUser reports whether a value may hold a user that the profile has not found.
+func (a *Application) mayHideUser(hasNoUser, unreadable bool) bool {
+	return unreadable || (hasNoUser && !a.recognisesUsers())
+}
+
 // bannedOwners returns the owners that the end of a session bans from its key.
 func (t *Table) bannedOwners(s Session, end End) (owners []string) {
 	if end.Revoked && !t.isAnonymous(s) {
 		owners = append(owners, string(s.User))
 	}
-	if end.Revoked && s.isUnreadable() {
+	if end.Revoked && t.applicationOf(s).mayHideUser(t.isAnonymous(s), s.isUnreadable()) {
 		owners = append(owners, t.applicationOf(s).anonymousOwner)
 	}
 	return owners
@@ -68,7 +74,7 @@ func (t *Table) hasBan(a *Application, key session.KeyHash, user userDigest) boo
 // isBanned reports whether a value of user ("" = none) is banned from a key, also by a revoked session that awaits
 // removal.
 func (o *overlay) isBanned(k *txKey, user string, unreadable bool) bool {
-	if user == "" && !unreadable {
+	if user == "" && !o.app.mayHideUser(true, unreadable) {
 		return false
 	}
 	owner := cmp.Or(user, o.app.anonymousOwner)

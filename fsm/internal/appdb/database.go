@@ -69,12 +69,23 @@ func (d database) Put(key string, e keyspace.Entry) {
 		k.setOwner(hint)
 	case d.source != nil && d.source != k: // as in COPY and MOVE
 		k.owner, k.unreadable = d.source.owner, d.source.hasUnknownOwner()
+		k.unparsed = d.source.isUnparsedSource()
+	case !hasHint && !d.keepsValue():
+		k.unparsed = true
+	}
+	if !k.isSession && d.isUnconditional() {
+		d.fillsCache = true
 	}
 	changesTTL := k.Value == nil || e.ExpireAt != k.ExpireAt
 	if changesTTL || (k.isSession && d.setsTTL()) {
 		k.renewed = true
 	}
 	d.write(k, key, e)
+}
+
+// keepsValue reports whether the running command changes at most the TTL of a key that it writes.
+func (d database) keepsValue() bool {
+	return d.command.Flags&keyspace.Opaque != 0 || d.command.Name == "getex"
 }
 
 // setsTTL reports whether the running command sets the TTL of a key that it writes. A TTL that happens to end with the
@@ -108,6 +119,7 @@ func (d database) Rename(from, to string) {
 	target.clear()
 	d.write(target, to, source.Entry)
 	target.owner, target.unreadable = source.owner, source.hasUnknownOwner()
+	target.unparsed = source.isUnparsedSource()
 	target.renewed, target.continues = source.renewed, source.continues
 	source.clear()
 	source.continues = nil

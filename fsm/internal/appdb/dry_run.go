@@ -41,13 +41,14 @@ func (t *Table) DryRun(a *Application, tx *fsmpb.Transaction, nowMS int64, maxVa
 
 // DryRunUnlocked is DryRun for any transaction. The caller holds lock, which is released while commands compute.
 //
-// A result that does not describe one moment needs the log, and a transaction that needs the log but exceeds MaxWork
+// A result that does not describe one moment needs the log, and a transaction that needs the log but exceeds its limit
 // gets ErrTooMuchWork. A single read is exempt if it scans the database, as KEYS does, or if it exceeds MaxWork.
 func (t *Table) DryRunUnlocked(
 	a *Application, tx *fsmpb.Transaction, nowMS int64, maxValueBytes uint32, lock ReadLock,
 ) DryRunResult {
 	o := t.newOverlay(a, nowMS, maxValueBytes)
 	isRead := !MayWrite(tx) && len(tx.Digest) == 0
+	o.maxWork = MaxWorkOf(tx)
 	if isRead {
 		o.maxWork = maxReadWork
 	}
@@ -61,7 +62,7 @@ func (t *Table) DryRunUnlocked(
 	if !isAtomic && !isExempt {
 		out.NeedsLog, out.NeedsClock, out.Rewrite = out.Err == nil, false, nil
 	}
-	if out.NeedsLog && !out.NeedsClock && out.Work > MaxWork {
+	if out.NeedsLog && !out.NeedsClock && out.Work > MaxWorkOf(tx) {
 		return DryRunResult{Outcome: Outcome{TransactionResult: contract.TransactionResult{Err: ErrTooMuchWork}}}
 	}
 	return out

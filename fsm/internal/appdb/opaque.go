@@ -52,8 +52,7 @@ func EncodeStoredValue(tx *fsmpb.Transaction, args []string) {
 
 // isSingleCommand reports whether a transaction is one command of a client, without WATCH.
 func isSingleCommand(tx *fsmpb.Transaction) bool {
-	hasScripts := tx.NowMs != 0
-	return len(tx.Operations) == 1 && !tx.Operations[0].InScript && !hasScripts && len(tx.Watches) == 0
+	return len(tx.Operations) == 1 && !tx.Operations[0].InScript && !hasScripts(tx) && len(tx.Watches) == 0
 }
 
 // storedValueOf returns what EncodeStoredValue has put into a transaction, or nil.

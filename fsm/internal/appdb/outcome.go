@@ -13,10 +13,13 @@ type Outcome struct {
 	// transaction has reserved the keys.
 	Conflict bool
 	Loaded   []*fsmpb.LoadedSession // the first few session keys that were read
+	// Unparsed has the session keys whose new value no node has seen, as after APPEND, or RENAME of a plain key. Their
+	// owner may be wrong until the node that submitted the transaction has read them.
+	Unparsed []*fsmpb.KeyName
 }
 
 func (o Outcome) toProto() *fsmpb.Outcome {
-	out := &fsmpb.Outcome{Replies: repliesToProto(o.Replies), Aborted: o.Aborted, Loaded: o.Loaded}
+	out := &fsmpb.Outcome{Replies: repliesToProto(o.Replies), Aborted: o.Aborted, Loaded: o.Loaded, Unparsed: o.Unparsed}
 	if o.Err != nil {
 		out.Error = o.Err.Error()
 	}
@@ -25,7 +28,7 @@ func (o Outcome) toProto() *fsmpb.Outcome {
 
 // OutcomeFromProto converts an outcome from the log.
 func OutcomeFromProto(o *fsmpb.Outcome) Outcome {
-	out := Outcome{Loaded: o.Loaded}
+	out := Outcome{Loaded: o.Loaded, Unparsed: o.Unparsed}
 	out.Replies = repliesFromProto(o.Replies)
 	out.Aborted = o.Aborted
 	if o.Error != "" {

@@ -51,6 +51,7 @@ type txState struct {
 	memoryBytes  int
 	err          error // rejects the whole transaction
 	entropy      *rand.ChaCha8
+	fillsCache   bool  // a command has stored a plain key unconditionally
 	scriptTime   int64 // Unix microseconds that opTime has returned; 0 = it has not run
 
 	operationState
@@ -84,6 +85,7 @@ type txKey struct {
 	read          bool           // a reply has revealed the key's content, or its absence, to the client
 	used          bool           // it was read by a command other than TTL and its relatives
 	unreadable    bool
+	unparsed      bool     // see Outcome.Unparsed
 	endsRequest   bool     // see tombstone.countAnonymousSessionSave
 	revokedOwners []string // banned by a revoked session that awaits removal
 	tombstone     *tombstone
@@ -97,6 +99,9 @@ func (k *txKey) hasUnknownOwner() bool { return k.unreadable || !k.isSession }
 
 func (k *txKey) isStored() bool { return k.item != nil || k.session != nil }
 
+// isUnparsedSource reports whether the node would have to read this content after a copy to a session key.
+func (k *txKey) isUnparsedSource() bool { return k.unparsed || !k.isSession }
+
 // storesSession reports whether the transaction writes a value to a session key.
 func (k *txKey) storesSession() bool { return k.dirty && k.isSession && k.Value != nil }
 
@@ -107,6 +112,7 @@ func (k *txKey) clear() {
 	k.Entry = keyspace.Entry{}
 	k.owner = ""
 	k.unreadable = false
+	k.unparsed = false
 }
 
 // newOverlay returns an empty overlay. maxValueBytes is as in fsmpb.Transact.

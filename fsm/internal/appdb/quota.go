@@ -19,6 +19,18 @@ const ErrPlainKeysOutOfMemory keyspace.Error = "OOM command not allowed when key
 // plainKeyQuota returns the part of a quota that plain keys may hold. The rest keeps a full cache from stopping logins.
 func plainKeyQuota(quota int64) int64 { return quota - quota/4 }
 
+// smallGrowthBytes is enough for a lock, a counter or an entry of an index.
+const smallGrowthBytes = 1 << 10
+
+// plainKeyLimit returns plainKeyQuota, or an eighth of the quota more for a small write that is no cache's: logins also
+// need locks, rate limiters and indexes of sessions.
+func (o *overlay) plainKeyLimit(quota, growth int64) int64 {
+	if o.fillsCache || growth > smallGrowthBytes {
+		return plainKeyQuota(quota)
+	}
+	return plainKeyQuota(quota) + quota/8
+}
+
 // maxExtraEviction bounds the bytes that a write evicts beyond its own need after the quota was lowered.
 const maxExtraEviction = 256 << 10
 
@@ -178,7 +190,7 @@ func (o *overlay) reserveMemory() error {
 	if quota == 0 {
 		return nil
 	}
-	plain := newShortage(plainKeyQuota(quota), o.app.plainKeyBytes(), g.plainKeys)
+	plain := newShortage(o.plainKeyLimit(quota, g.plainKeys), o.app.plainKeyBytes(), g.plainKeys)
 	if g.sessions+g.plainKeys <= 0 { // allow some slack: a client may need a WATCH or a new script just to release a lock
 		quota += quota / 16
 	}

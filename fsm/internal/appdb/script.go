@@ -21,7 +21,9 @@ type Script struct {
 // NewScript returns a Script whose clock is frozen at nowMS, or at the replicated clock if that is later. a may be nil,
 // and Run must then not be called.
 func (t *Table) NewScript(a *Application, nowMS int64, maxValueBytes uint32) *Script {
-	return &Script{o: t.newOverlay(a, max(nowMS, t.env.ClockMS), maxValueBytes)}
+	o := t.newOverlay(a, max(nowMS, t.env.ClockMS), maxValueBytes)
+	o.maxWork = MaxScriptWork
+	return &Script{o: o}
 }
 
 // Application returns the application that NewScript was given.

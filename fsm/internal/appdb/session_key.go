@@ -126,6 +126,7 @@ func (k *txKey) readRenewsSession() bool {
 func (k *txKey) setOwner(hint *fsmpb.OwnerHint) {
 	k.isSession = true
 	k.unreadable = hint.Unreadable
+	k.unparsed = false
 	if !hint.Unreadable {
 		k.owner = hint.Owner
 		k.endsRequest = hint.Owner == "" && hint.SavesOncePerRead

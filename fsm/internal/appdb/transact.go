@@ -26,17 +26,17 @@ func (t *Table) Transact(
 		t.deletePlainKey(a, reservationDatabase, reservationKey(c.Ticket))
 	}
 	result := &fsmpb.TransactResult{}
-	budget := keyspace.Work(min(cmp.Or(c.MaxWork, uint64(MaxWork)), uint64(MaxWork)))
+	budget := keyspace.Work(min(cmp.Or(c.MaxWork, uint64(MaxScriptWork)), uint64(MaxScriptWork)))
 	for _, tx := range c.Transactions {
 		o := t.newOverlay(a, t.env.ClockMS, c.MaxValueBytes)
-		o.maxWork = max(budget-work, 0)
+		o.maxWork = min(max(budget-work, 0), MaxWorkOf(tx))
 		out := o.runAndCommit(tx, c.Ticket)
 		work += o.work + o.evictionWork
 		if out.Conflict {
 			result.Ticket = t.reserve(a, o.accessedKeys(), c.Ticket)
 			break
 		}
-		if errors.Is(out.Err, ErrTooMuchWork) && o.maxWork < MaxWork {
+		if errors.Is(out.Err, ErrTooMuchWork) && o.maxWork < MaxWorkOf(tx) {
 			result.NeedsMoreWork = true
 			break
 		}
@@ -61,6 +61,12 @@ func (o *overlay) runAndCommit(tx *fsmpb.Transaction, ticket uint64) Outcome {
 	}
 	if err := o.commit(); err != nil {
 		out.TransactionResult = contract.TransactionResult{Err: err}
+		return out
+	}
+	for _, k := range o.keys {
+		if k.storesSession() && k.unparsed {
+			out.Unparsed = append(out.Unparsed, &fsmpb.KeyName{Db: uint32(k.db), Name: []byte(k.name)})
+		}
 	}
 	return out
 }

@@ -26,7 +26,7 @@ const interruptInterval keyspace.Work = 100_000
 
 // check returns an error if a run that has done this much work must end.
 func (l *ReadLock) check(work keyspace.Work) error {
-	if l.held && work-l.lockedAt > MaxWork {
+	if l.held && work-l.lockedAt > MaxScriptWork {
 		return ErrTooMuchWork
 	}
 	if work-l.checkedAt < interruptInterval {

@@ -103,7 +103,9 @@ func sessionSize(nameLength int, v compress.Value) int64 {
 }
 
 // SessionKeyBytes returns what a session key counts against its application's quota.
-func SessionKeyBytes(name string, v keyspace.Value) int64 { return sessionSize(len(name), storedForm(v, false)) }
+func SessionKeyBytes(name string, v keyspace.Value) int64 {
+	return sessionSize(len(name), storedForm(v, false))
+}
 
 // encodeNumbers returns a string value that holds numbers of 8 bytes each.
 func encodeNumbers(numbers ...uint64) keyspace.String {

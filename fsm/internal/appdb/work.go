@@ -8,9 +8,12 @@ import (
 
 // Limits that apply enforces. They are part of the log format. See docs/adr/0130-work-limits.md.
 const (
-	// MaxWork bounds a Transact command, and so each transaction in the log. It is the least that admits a transaction
+	// MaxWork bounds a transaction without scripts. It is the least that admits a transaction
 	// with 8 MiB of values, and the removal of a range from a sorted set of a million members.
 	MaxWork keyspace.Work = 25_000_000
+	// MaxScriptWork bounds a transaction with scripts, and a Transact command. Users cannot split the scripts of their
+	// libraries: one of BullMQ 6 moves 1,000 jobs with five commands each, which takes about 30,000,000.
+	MaxScriptWork = 3 * MaxWork
 	// MaxPipelineWork is the work after which the rest of a pipeline is left for another call.
 	MaxPipelineWork keyspace.Work = 1_000_000
 	// maxEvictionWork is what a transaction may spend on evictions, in addition to MaxWork.
@@ -18,6 +21,16 @@ const (
 	// maxMemoryBytes bounds what a transaction reads, allocates and returns.
 	maxMemoryBytes = 32 << 20
 )
+
+// MaxWorkOf returns the limit of a transaction in the log.
+func MaxWorkOf(tx *fsmpb.Transaction) keyspace.Work {
+	if hasScripts(tx) {
+		return MaxScriptWork
+	}
+	return MaxWork
+}
+
+func hasScripts(tx *fsmpb.Transaction) bool { return tx.NowMs != 0 }
 
 // Limits of the runs at one node.
 const (
@@ -48,7 +61,7 @@ const (
 	compressByteCost  keyspace.Work = 4    // also to decompress
 )
 
-// ErrTooMuchWork rejects a transaction that exceeds MaxWork, or a read that exceeds maxReadWork.
+// ErrTooMuchWork rejects a transaction that exceeds MaxWorkOf it, or a read that exceeds maxReadWork.
 const ErrTooMuchWork keyspace.Error = keyspace.CodeTooLarge +
 	" the command or transaction would take too long; split it into smaller ones"
 
