@@ -21,7 +21,8 @@ func (n *Node) raftLogHooks() raftlog.Hooks {
 		Restored: func() {
 			n.Services.OnRestore()
 			if n.audit != nil {
-				n.audit.RecordSnapshotRestore(n.fsm.Index(), audit.EntryTime{ClockMS: n.fsm.ClockMS(), WallOffset: n.fsm.WallOffset()})
+				at := audit.EntryTime{ClockMS: n.fsm.ClockMS(), WallOffset: n.fsm.WallOffset()}
+				n.audit.RecordSnapshotRestore(n.fsm.Index(), at)
 			}
 		},
 		Established: func(self bool) {

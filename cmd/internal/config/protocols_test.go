@@ -107,7 +107,8 @@ func TestLoad_RedisProtocol(t *testing.T) {
 			"needs encryption at rest",
 		},
 		"opted out": {
-			config.Sources{Flags: flags{"protocols.redis.listen": ":8703", "protocols.redis.allow_unencrypted": "true"}}, ":8703",
+			config.Sources{Flags: flags{"protocols.redis.listen": ":8703", "protocols.redis.allow_unencrypted": "true"}},
+			":8703",
 		},
 		"dev":             {config.Sources{Dev: true}, "127.0.0.1:8703"},
 		"dev, turned off": {config.Sources{Dev: true, Flags: flags{"protocols.redis.listen": ""}}, ""},

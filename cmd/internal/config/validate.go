@@ -217,16 +217,17 @@ func (l *loader) validateProtocols() {
 	}
 }
 
-// validateRedisEncryption requires encryption at rest for the Redis port, because the names of keys contain session IDs.
+// validateRedisEncryption requires encryption at rest for the Redis port, because key names contain session IDs.
 func (l *loader) validateRedisEncryption() {
 	p := &l.config.Protocols
 	isEncrypted := l.config.Cluster.EncryptionKeys.Enabled() || l.in.Dev // dev generates a key
 	if p.RedisListen == "" || isEncrypted || p.RedisAllowUnencrypted {
 		return
 	}
-	l.addProblem("protocols.redis.listen", "needs encryption at rest, because the applications' keys contain session IDs: "+
-		"run `hydrastore encryption init FILE` (with --existing-data if the node has data) and set encryption.keys_file. "+
-		"To store them in clear, set protocols.redis.allow_unencrypted: true")
+	l.addProblem("protocols.redis.listen",
+		"needs encryption at rest, because the applications' keys contain session IDs: "+
+			"run `hydrastore encryption init FILE` (with --existing-data if the node has data) and set encryption.keys_file. "+
+			"To store them in clear, set protocols.redis.allow_unencrypted: true")
 }
 
 // validateSentinel derives the two addresses that the Sentinel gives to clients.

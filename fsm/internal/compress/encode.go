@@ -89,7 +89,8 @@ func hash(text []byte) uint32 {
 	return binary.LittleEndian.Uint32(text) * 2654435761 >> (32 - hashBits)
 }
 
-// hashChains lists the offsets of the dictionary by their hash, the last first. It stores each offset plus one; 0 = none.
+// hashChains lists the offsets of the dictionary by their hash, the last first. It stores each offset plus one;
+// 0 = none.
 type hashChains struct {
 	latest   [1 << hashBits]uint16
 	previous [len(dictionary)]uint16

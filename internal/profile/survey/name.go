@@ -147,7 +147,8 @@ func FirstWord(name string) string {
 	if _, isVariable := variableSpan(word, ""); isVariable {
 		return "*"
 	}
-	return name[:strings.Index(name, word)] + word + ":*"
+	leadingColon, _, _ := strings.Cut(name, word)
+	return leadingColon + word + ":*"
 }
 
 // idStats describes the ids of a shape. The zero value has seen none.
