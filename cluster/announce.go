@@ -59,6 +59,8 @@ func (c *Cluster) announceLoop(ctx context.Context) {
 			missing = time.Time{}
 		case missing.IsZero():
 			missing = time.Now()
+		case time.Since(missing) >= announceGrace && errors.Is(err, ErrConflict):
+			c.reason.warn("the cluster's leader rejects this node's record: %v", err)
 		case time.Since(missing) >= announceGrace:
 			c.reason.set("the cluster's leader does not know this node's current addresses: %v", err)
 		}

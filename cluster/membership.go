@@ -131,7 +131,7 @@ func (c *Cluster) resolveNameConflict(ctx context.Context, m *clusterpb.Member) 
 	if !c.isMemberDead(ctx, holder.GetId(), 2*peerLivenessTimeout(c.cfg.ElectionTimeout)) {
 		return newError(
 			CodeConflict,
-			"the name %q is in use by node %s, which was recently alive: give this node another name, or try again",
+			"the name %q is in use by node %s, which was recently alive: give this node another name (node.name), or try again",
 			m.GetName(),
 			holder.GetId(),
 		)
@@ -142,8 +142,8 @@ func (c *Cluster) resolveNameConflict(ctx context.Context, m *clusterpb.Member) 
 // checkNameIsFree returns ErrConflict if another member has m's name.
 func (c *Cluster) checkNameIsFree(m *clusterpb.Member) error {
 	if holder := c.memberWithName(m); holder != nil {
-		return newError(CodeConflict, "the name %q is in use by node %s: give this node another name", m.GetName(),
-			holder.GetId())
+		return newError(CodeConflict, "the name %q is in use by node %s: give this node another name (node.name)",
+			m.GetName(), holder.GetId())
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -16,7 +17,15 @@ type notReadyReason struct {
 }
 
 func (n *notReadyReason) set(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+	n.update(slog.LevelInfo, fmt.Sprintf(format, args...))
+}
+
+// warn is set for a reason that lasts until an operator acts.
+func (n *notReadyReason) warn(format string, args ...any) {
+	n.update(slog.LevelWarn, fmt.Sprintf(format, args...))
+}
+
+func (n *notReadyReason) update(level slog.Level, text string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if text == n.text {
@@ -24,7 +33,7 @@ func (n *notReadyReason) set(format string, args ...any) {
 	}
 	n.text = text
 	if text != "" {
-		n.log.Info(text)
+		n.log.Log(context.Background(), level, text)
 	}
 }
 

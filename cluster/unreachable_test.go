@@ -93,6 +93,18 @@ func TestJoin_WarnsWhenRejected(t *testing.T) {
 	}
 }
 
+func TestBootstrap_WarnsOfEqualNames(t *testing.T) {
+	t.Parallel()
+	logs, nodes := new(logBuffer), threeNodes(t, nil)
+	for _, n := range nodes {
+		n.kill()
+		n.cfg.Name, n.cfg.Logger = "vm", slog.New(slog.NewTextHandler(logs, nil))
+		n.reopen()
+		n.start()
+	}
+	testutil.Eventually(t, "a warning", func() bool { return logs.has("level=WARN", "another name (node.name)") })
+}
+
 // A short time without a leader is normal after a start.
 func TestStart_LogsNoWarning(t *testing.T) {
 	t.Parallel()

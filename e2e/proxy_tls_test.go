@@ -93,7 +93,7 @@ func startInstallGuideCluster(t *testing.T) (*cluster, *operator) {
 		}
 		text := strings.NewReplacer(append(own, changes...)...).Replace(codeBlocks(t, guide, "yaml")[0])
 		testutil.WriteFile(t, []byte(strings.ReplaceAll(text, "/node1.", fmt.Sprintf("/node%d.", i+1))), s.config)
-		s.environ = append(s.environ, "HYDRASTORE_NODE_NAME="+s.name, // the default, the host name, is the same for all
+		s.environ = append(s.environ, "HYDRASTORE_NODE_NAME="+s.name, // in place of the guide's node1
 			"HYDRASTORE_CLUSTER_HEARTBEAT_TIMEOUT=2s", "HYDRASTORE_LIMITS_REQUEST_TIMEOUT=20s") // for a busy machine
 		s.start()
 	}

@@ -60,7 +60,8 @@ A command connects to the first of these that is set:
   5. ` + defaultAddress + `
 
 Addresses are separated by commas and tried in turn. Each is https://HOST:PORT, or HOST:PORT on this machine. --ca-file
-defaults to HYDRASTORE_CA_FILE.
+defaults to HYDRASTORE_CA_FILE. The saved CA file applies only to the saved addresses, so --address and
+HYDRASTORE_ADDRESS need their own.
 
 A node's socket gives the operator's rights without a login. Otherwise a command uses the first of these:
 
