@@ -2658,7 +2658,7 @@ components:
           items: {$ref: "#/components/schemas/Incident"}
     KeySurvey:
       type: object
-      required: [keys, shapes]
+      required: [keys, shapes, missing_user_field, fields]
       properties:
         keys: {type: integer, description: The number of keys in the sample.}
         shapes:
@@ -2666,6 +2666,11 @@ components:
           items: {$ref: "#/components/schemas/KeyShape"}
           description: At most 10. Those that may be sessions come first.
         proposal: {$ref: "#/components/schemas/ProfileProposal"}
+        missing_user_field: {type: string, description: The application's user field if no sampled value has it.}
+        fields:
+          type: array
+          items: {type: string}
+          description: The paths of at most 20 fields of the likely sessions, if no user is recognised or proposed.
     KeyShape:
       type: object
       description: A group of sampled keys with similar names.
@@ -2720,18 +2725,29 @@ components:
         cursor: {type: string, description: The `next_cursor` of an earlier response's history.}
     SessionLookup:
       type: object
-      required: [profile, keys, key_fingerprints, history]
+      required: [profile, keys, bans, key_fingerprints, history]
       properties:
         profile: {type: string, description: The name of the application's profile. Empty if it has none yet.}
         keys:
           type: array
           items: {$ref: "#/components/schemas/StoredKey"}
           description: Empty if the session has ended or never existed.
+        bans:
+          type: array
+          items: {$ref: "#/components/schemas/KeyBan"}
+          description: The bans in force for the users in this page of the history, and for values without a known user.
         key_fingerprints:
           type: array
           items: {type: string}
           description: The values of `key_fingerprint` for which the audit log was searched.
         history: {$ref: "#/components/schemas/History"}
+    KeyBan:
+      type: object
+      description: After a revocation, the user cannot log in under the same key, and needs a new cookie.
+      required: [user, ttl_s]
+      properties:
+        user: {type: string, description: Empty for a ban on all values whose user cannot be read.}
+        ttl_s: {type: integer, format: int64, description: The remaining time.}
     StoredKey:
       type: object
       required: [database, unreadable, type, bytes, fields]

@@ -271,6 +271,34 @@ func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 	}
 }
 
+func TestImport_GuidesToTheSettingsOfAnUnknownLibrary(t *testing.T) {
+	t.Parallel()
+	r := startImportFixture(t)
+	id := strings.Repeat("6f1ed002", 8)
+	r.do(r.old, "SET", "CLUB_sessions:"+id, `{"auth":{"member_no":101},"views":1}`, "EX", 3600)
+	wantOutput := func(line, want string) {
+		t.Helper()
+		out := command{args: strings.Fields(line), dir: r.dir, stdin: id}.run(t)
+		if !strings.Contains(out.stdout+out.stderr, want) {
+			t.Errorf("%s: want %q in:\n%s%s", line, want, out.stdout, out.stderr)
+		}
+	}
+	const check, pattern = "app check --from-file old.url", "CLUB_sessions:{id:16+}"
+	wantOutput(check, "auth.member_no, views;")
+	wantOutput(check+" --user-field auth.no", "No sampled value has the user field auth.no.")
+	wantOutput(check+" --user-field auth.member_no",
+		"add NAME --framework json --user-field auth.member_no --session-pattern '"+pattern+"'\n")
+	r.operate("app", "set", "shop", "--user-field", "auth.member_no")
+	wantOutput("import --from-file old.url --to-file new.url", "none of the keys is a session")
+	wantOutput("app show shop --socket "+r.socket, "set shop --framework json --session-pattern '"+pattern+"'\n")
+	r.operate("app", "set", "shop", "--framework", "json", "--session-pattern", pattern)
+	again := command{args: strings.Fields("import --from-file old.url --to-file new.url"), dir: r.dir}.run(t)
+	if again.code != 0 || strings.Contains(again.stderr, "warning") {
+		t.Errorf("with sessions, the import ends with %d:\n%s", again.code, again.stderr)
+	}
+	wantOutput("session revoke --of-user shop/101 --socket "+r.socket, "until the cookie changes")
+}
+
 func TestImport_SkipsRejectedSessions(t *testing.T) {
 	t.Parallel()
 	r := startImportFixture(t)

@@ -70,6 +70,8 @@ func TestKeyNames_StayOutOfAllOtherOutput(t *testing.T) {
 	run("session find shop "+id(1), "", "standard input")
 	run("app show shop", "", "DUMP")
 	run("user history shop/ann", "", "saved the session again")
+	run("session revoke --of-user shop/ann", "", "revoked")
+	run("session find shop", id(3), "shop/ann is banned from this key until")
 	for _, path := range []string{
 		"/metrics", "/v1/sessions?application=shop", "/v1/applications", "/v1/activity", "/v1/users/shop%2Fann/history",
 	} {

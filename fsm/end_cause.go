@@ -46,3 +46,14 @@ func (c SessionEndCause) String() string {
 	}
 	return causeNames[c]
 }
+
+// ReasonTTL is the Event.Reason of CauseIdle if the timeout was the TTL that an application gave its session key.
+const ReasonTTL = "ttl"
+
+// endReason returns the Event.Reason for the end of a session, or "".
+func endReason(r *sessionRec, cause SessionEndCause) string {
+	if cause == CauseIdle && r.flags&sessionInApplication != 0 && r.hasIdleOverride() {
+		return ReasonTTL
+	}
+	return ""
+}

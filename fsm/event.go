@@ -82,7 +82,7 @@ type Event struct {
 	Label     string          // the user's name for the session
 	Parent    session.ID      // of a delegated session
 	Cause     SessionEndCause // why the session or sessions ended
-	Reason    string          // why a login was rejected or a write suppressed, or how the second factors changed
+	Reason    string          // why a login failed or a write was suppressed, how second factors changed, or ReasonTTL
 	Field     string          // the field that Reason refers to
 	Permanent bool            // the session, or the sessions revoked together, are permanent
 	// Count is the number of sessions revoked or migrated, or of failed logins reported together. For a suppressed write

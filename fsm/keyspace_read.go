@@ -110,6 +110,17 @@ func (m *Machine) KeyInfo(application string, db int, name string) (info KeyInfo
 	return info
 }
 
+// BanExpiry returns when the last ban of a user ("" = none) from one of the names ends, in Unix milliseconds; 0 = there
+// is no ban. It holds the lock for one name at a time.
+func (m *Machine) BanExpiry(application string, names []string, user string) (expiryMS int64) {
+	for _, name := range names {
+		withApplication(m, application, func(t *appdb.Table, a *appdb.Application) {
+			expiryMS = max(expiryMS, t.BanExpiry(a, name, user))
+		})
+	}
+	return expiryMS
+}
+
 // SampleKeys iterates over the databases and names of an application's keys, without holding the lock while it yields.
 // It takes turns between the sessions and the plain keys of all databases, so that a large cache hides nothing from a
 // caller that stops early.

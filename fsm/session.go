@@ -211,7 +211,7 @@ func (s *state) removeSession(slot sessionSlot, cause SessionEndCause) {
 	rec := *ss.at(slot)
 	if !s.isAnonymous(&rec) {
 		s.activity.CountEnd(int(cause))
-		s.emitSessionEvent(slot, Event{Kind: EventSessionEnded, Cause: cause})
+		s.emitSessionEvent(slot, Event{Kind: EventSessionEnded, Cause: cause, Reason: endReason(&rec, cause)})
 	}
 	if s.removed != nil {
 		s.removed(rec.id, cause)

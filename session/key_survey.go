@@ -6,7 +6,15 @@ type KeySurvey struct {
 	Shapes []KeyShape // at most 10; those that may be sessions come first
 	// Proposal is nil if the application's settings already find users, or if no field looks like a user.
 	Proposal *ProfileProposal
+	// MissingUserField is the application's user field if no sampled value has it, and otherwise "".
+	MissingUserField string
+	// Fields are the sorted paths of at most 20 fields of the likely sessions, from which an operator can choose the user
+	// field. They are listed only if no user is recognised and there is no proposal.
+	Fields []string
 }
+
+// WithoutAdvice returns the survey as it is for an application whose users are recognised.
+func (s KeySurvey) WithoutAdvice() KeySurvey { return KeySurvey{Keys: s.Keys, Shapes: s.Shapes} }
 
 // KeyShape is a group of sampled keys with similar names.
 type KeyShape struct {

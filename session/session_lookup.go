@@ -10,9 +10,16 @@ const MaxCookieBytes = 8 << 10
 type SessionLookup struct {
 	Profile string      // the name of the application's profile; "" = none yet
 	Keys    []StoredKey // empty if the session has ended or never existed; some libraries use several keys
+	Bans    []KeyBan    // a separate search finds them, because it needs the history
 	// Fingerprints select the events of the stored keys or, without those, of all names that the id may have had. There
 	// is at least one.
 	Fingerprints []KeyFingerprint
+}
+
+// KeyBan is the remainder of a revocation: while it lasts, the user cannot log in under the key, and needs a new cookie.
+type KeyBan struct {
+	User string        // "" = every value whose user cannot be read
+	TTL  time.Duration // in whole seconds, rounded up
 }
 
 // StoredKey describes a key of an application.

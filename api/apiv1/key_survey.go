@@ -10,6 +10,7 @@ func FromKeySurvey(s session.KeySurvey) KeySurvey {
 			UserFields: nonNilSlice(h.UserFields),
 		}
 	})}
+	m.MissingUserField, m.Fields = s.MissingUserField, nonNilSlice(s.Fields)
 	if p := s.Proposal; p != nil {
 		m.Proposal = &ProfileProposal{
 			Pattern: p.Pattern, Framework: p.Framework, Profile: p.Profile, UserField: p.UserField,
@@ -27,6 +28,7 @@ func (m KeySurvey) ToDomain() session.KeySurvey {
 			UserFields: h.UserFields,
 		}
 	})}
+	s.MissingUserField, s.Fields = m.MissingUserField, m.Fields
 	if p := m.Proposal; p != nil {
 		s.Proposal = &session.ProfileProposal{
 			Pattern: p.Pattern, Framework: p.Framework, Profile: p.Profile, UserField: p.UserField,

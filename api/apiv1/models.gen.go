@@ -608,6 +608,15 @@ type IssuedSession struct {
 	SealedAttributes SealedAttributes `json:"sealed_attributes,omitempty,omitzero"`
 }
 
+// KeyBan After a revocation, the user cannot log in under the same key, and needs a new cookie.
+type KeyBan struct {
+	// TTLS The remaining time.
+	TTLS int64 `json:"ttl_s"`
+
+	// User Empty for a ban on all values whose user cannot be read.
+	User string `json:"user"`
+}
+
 // KeyFormat The format of new keys. Existing keys stay valid, and a rotation keeps a key's format.
 //
 // - `native`: `hs_` and 48 characters; 256 bits and a checksum.
@@ -638,8 +647,14 @@ type KeyShape struct {
 
 // KeySurvey defines model for KeySurvey.
 type KeySurvey struct {
+	// Fields The paths of at most 20 fields of the likely sessions, if no user is recognised or proposed.
+	Fields []string `json:"fields"`
+
 	// Keys The number of keys in the sample.
 	Keys int `json:"keys"`
+
+	// MissingUserField The application's user field if no sampled value has it.
+	MissingUserField string `json:"missing_user_field"`
 
 	// Proposal Settings under which the users are recognised. Absent if they already are, or if none were found.
 	Proposal *ProfileProposal `json:"proposal,omitempty"`
@@ -1288,7 +1303,9 @@ type Session struct {
 
 // SessionLookup defines model for SessionLookup.
 type SessionLookup struct {
-	History History `json:"history"`
+	// Bans The bans in force for the users in this page of the history, and for values without a known user.
+	Bans    []KeyBan `json:"bans"`
+	History History  `json:"history"`
 
 	// KeyFingerprints The values of `key_fingerprint` for which the audit log was searched.
 	KeyFingerprints []string `json:"key_fingerprints"`

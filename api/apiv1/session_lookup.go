@@ -11,6 +11,9 @@ func FromSessionLookup(l session.SessionLookup, history session.HistoryPage) Ses
 	return SessionLookup{
 		Profile: l.Profile, History: FromHistory(history),
 		KeyFingerprints: mapSlice(l.Fingerprints, func(f session.KeyFingerprint) string { return string(f) }),
+		Bans: mapSlice(l.Bans, func(b session.KeyBan) KeyBan {
+			return KeyBan{User: b.User, TTLS: int64(b.TTL / time.Second)}
+		}),
 		Keys: mapSlice(l.Keys, func(k session.StoredKey) StoredKey {
 			return StoredKey{
 				Database: k.Database, SessionID: k.Session, User: k.User, Unreadable: k.Unreadable, Type: k.Type,
@@ -25,6 +28,9 @@ func (m SessionLookup) ToDomain() (session.SessionLookup, session.HistoryPage) {
 	return session.SessionLookup{
 		Profile:      m.Profile,
 		Fingerprints: mapSlice(m.KeyFingerprints, func(f string) session.KeyFingerprint { return session.KeyFingerprint(f) }),
+		Bans: mapSlice(m.Bans, func(b KeyBan) session.KeyBan {
+			return session.KeyBan{User: b.User, TTL: time.Duration(b.TTLS) * time.Second}
+		}),
 		Keys: mapSlice(m.Keys, func(k StoredKey) session.StoredKey {
 			return session.StoredKey{
 				Database: k.Database, Session: k.SessionID, User: k.User, Unreadable: k.Unreadable, Type: k.Type,

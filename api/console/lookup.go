@@ -34,6 +34,9 @@ func (c *console) findSession(ctx context.Context, req *adminRequest) (submitRes
 	if err != nil {
 		return submitResult{}, err
 	}
+	if view.Bans, err = c.findBans(ctx, req, view.Fingerprints); err != nil {
+		return submitResult{}, err
+	}
 	search := *req // the link to earlier events repeats the form, so it must have the fingerprints in place of the cookie
 	search.form = url.Values{}
 	for _, key := range view.Fingerprints {
@@ -42,4 +45,16 @@ func (c *console) findSession(ctx context.Context, req *adminRequest) (submitRes
 	view.History, err = c.loadHistory(ctx, &search, Path+"/audit", session.HistoryQuery{Keys: view.Fingerprints})
 	req.err = search.err
 	return submitResult{page: pageLookup, data: view}, err
+}
+
+// findBans returns the bans of the users in the newest events of the form's cookie.
+func (c *console) findBans(
+	ctx context.Context, req *adminRequest, keys []session.KeyFingerprint,
+) ([]session.KeyBan, error) {
+	history, err := c.service.History(ctx, req.Call, session.HistoryQuery{Keys: keys})
+	if err != nil {
+		return nil, err
+	}
+	q := session.CookieQuery{Application: req.form.Get("name"), Cookie: req.form.Get("cookie")}
+	return c.service.FindApplicationBans(ctx, req.Call, q, history.Events)
 }

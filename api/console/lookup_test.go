@@ -47,6 +47,12 @@ func TestLookup_FindsSessionAndNeverRepeatsTheCookie(t *testing.T) {
 		t.Error("the earlier events are not those of the key alone")
 	}
 	find(id+" and more").want(t, http.StatusBadRequest, "contains no id")
+	nodetest.SaveSession(t, h.service, shop.Key, id+"2", "ann")
+	if _, err := h.service.RevokeUserSessions(t.Context(), operator, "shop/ann", session.UserSessionFilter{}); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.SaveSession(t, h.service, shop.Key, id+"2", "ann")
+	find(id+"2").want(t, http.StatusOK, "shop/ann is banned from this key", "needs a new cookie")
 	application := b.get("/application?name=shop")
 	application.want(t, http.StatusOK, "Write after logout suppressed")
 

@@ -123,7 +123,7 @@ func (c *conn) infoSections() []infoSection {
 		{"Persistence", []any{"loading", 0}},
 		{"Stats", []any{
 			"total_connections_received", c.app.logins.Load(), "total_commands_processed", c.app.commands.Load(),
-			"evicted_keys", evicted,
+			"evicted_keys", evicted, "hydrastore_sessions", app.Sessions,
 		}},
 		{"Replication", []any{"role", "master", "connected_slaves", 0}},
 		{commandStatsTitle, c.app.stats.infoFields()},

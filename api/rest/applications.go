@@ -95,6 +95,10 @@ func (h *Handler) findApplicationSession(c echo.Context, call contract.Call, nam
 	if err != nil {
 		return err
 	}
+	q := session.CookieQuery{Application: name, Cookie: body.Cookie}
+	if found.Bans, err = h.Service.FindApplicationBans(ctx, call, q, history.Events); err != nil {
+		return err
+	}
 	return h.writeOK(c, &call, meta, apiv1.FromSessionLookup(found, history))
 }
 

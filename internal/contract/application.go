@@ -95,6 +95,11 @@ type Applications interface {
 	FindApplicationSession(
 		ctx context.Context, c Call, name, cookie string,
 	) (session.SessionLookup, session.ResponseMeta, error)
+	// FindApplicationBans returns the bans in force on the keys that belong to a cookie. A ban is stored under a digest of
+	// its key and its user, so only those of the users in history are found, and those without a user.
+	FindApplicationBans(
+		ctx context.Context, c Call, q session.CookieQuery, history []session.HistoryEvent,
+	) ([]session.KeyBan, error)
 	// IssueApplicationKey issues an additional key. Earlier keys stay valid until they are revoked.
 	IssueApplicationKey(ctx context.Context, c Call, name string) (session.ApplicationWithKey, error)
 	// DeleteApplication revokes all sessions of an application and deletes it.

@@ -26,3 +26,20 @@ func (s *ApplicationService) FindApplicationSession(
 	found, err := s.kv.FindSession(ctx, folded, cookie, p.ReadPoint().TimeMS)
 	return found, s.core.ResponseMetaForRead(c, p.ReadPoint()), err
 }
+
+// FindApplicationBans returns the bans on the keys that belong to a cookie, for the users in history. It requires
+// ScopeRead. Errors: those of kv.Service.FindSession.
+func (s *ApplicationService) FindApplicationBans(
+	ctx context.Context, c contract.Call, q session.CookieQuery, history []session.HistoryEvent,
+) (bans []session.KeyBan, err error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	if q.Application, err = username.Fold(q.Application); err != nil {
+		return nil, err
+	}
+	p, err := s.authorizer.AuthorizeRead(ctx, c, contract.ScopeRead)
+	if err != nil {
+		return nil, err
+	}
+	return s.kv.FindBans(ctx, q, history, p.ReadPoint().TimeMS)
+}

@@ -97,6 +97,9 @@ func describeLoginMethod(l Line) string {
 	case "trusted":
 		return " through the service " + l.Actor
 	case "application":
+		if l.Actor == "" { // not by a write of the application
+			return " earlier, and was recognised when the application's stored keys were reclassified"
+		}
 		return " to the application " + l.Actor
 	case "delegation":
 		if l.Label == "" {
@@ -113,6 +116,9 @@ func describeSessionEnd(l MatchedLine) string {
 	case fsm.CauseLogout.String():
 		return "logged out" + describeActor(l.Line)
 	case fsm.CauseIdle.String():
+		if l.Reason == fsm.ReasonTTL {
+			return "logged out, because the TTL that the application gave the session ran out"
+		}
 		return "logged out, because the session was not used for its idle timeout"
 	case fsm.CauseInactive.String():
 		return "logged out, because the user did nothing for the policy's inactivity timeout"

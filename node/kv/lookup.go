@@ -19,6 +19,7 @@ const (
 	prefixSample   = 2048 // keys whose names are searched for prefixes
 	maxKeyPrefixes = 16
 	maxFoundKeys   = 8
+	maxBannedUsers = 8
 )
 
 // lookupFlow gives all lookups together one application's share of the expensive slots. No application has this name.
@@ -29,6 +30,7 @@ type sessionLookup struct {
 	*sessionKeyClassifier
 	fsm    *fsm.Machine
 	ids    []string // that the cookie may contain
+	names  []string // of the session keys that the cookie may stand for
 	nowMS  int64
 	budget *payload.Budget
 }
@@ -39,27 +41,65 @@ type sessionLookup struct {
 func (s *Service) FindSession(
 	ctx context.Context, application, cookie string, nowMS int64,
 ) (session.SessionLookup, error) {
-	if len(cookie) > session.MaxCookieBytes {
-		return session.SessionLookup{}, errTooManyCookies()
-	}
-	settings := s.fsm.AppSettings(application)
-	if settings == nil {
-		return session.SessionLookup{}, contract.ErrNoSuchApplication()
-	}
-	classifier, err := s.classifierOf(settings)
-	if err != nil {
-		return session.SessionLookup{}, err
-	}
-	release, err := s.expensiveSlots.Acquire(ctx, lookupFlow)
+	l, release, err := s.startLookup(ctx, session.CookieQuery{Application: application, Cookie: cookie}, nowMS)
 	if err != nil {
 		return session.SessionLookup{}, err
 	}
 	defer release()
-	l := sessionLookup{
-		sessionKeyClassifier: classifier, fsm: s.fsm, ids: profile.CookieIDs(cookie), nowMS: nowMS,
+	return l.run()
+}
+
+// FindBans returns the bans on the keys that belong to a cookie: those of the first maxBannedUsers users in history, and
+// those without a user. Errors: those of FindSession.
+func (s *Service) FindBans(
+	ctx context.Context, q session.CookieQuery, history []session.HistoryEvent, nowMS int64,
+) (bans []session.KeyBan, _ error) {
+	l, release, err := s.startLookup(ctx, q, nowMS)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	users := []string{""}
+	for _, e := range history {
+		if len(users) <= maxBannedUsers && !slices.Contains(users, e.User) {
+			users = append(users, e.User)
+		}
+	}
+	for _, user := range users {
+		if expiryMS := s.fsm.BanExpiry(q.Application, l.names, user); expiryMS > nowMS {
+			bans = append(bans, session.KeyBan{User: user, TTL: l.timeUntil(expiryMS)})
+		}
+	}
+	return bans, nil
+}
+
+// startLookup takes an expensive slot, which the caller must release unless there is an error.
+func (s *Service) startLookup(
+	ctx context.Context, q session.CookieQuery, nowMS int64,
+) (l *sessionLookup, release func(), err error) {
+	if len(q.Cookie) > session.MaxCookieBytes {
+		return nil, nil, errTooManyCookies()
+	}
+	settings := s.fsm.AppSettings(q.Application)
+	if settings == nil {
+		return nil, nil, contract.ErrNoSuchApplication()
+	}
+	classifier, err := s.classifierOf(settings)
+	if err != nil {
+		return nil, nil, err
+	}
+	if release, err = s.expensiveSlots.Acquire(ctx, lookupFlow); err != nil {
+		return nil, nil, err
+	}
+	l = &sessionLookup{
+		sessionKeyClassifier: classifier, fsm: s.fsm, ids: profile.CookieIDs(q.Cookie), nowMS: nowMS,
 		budget: payload.NewBudget(ctx, profile.MaxDecodeBytes),
 	}
-	return l.run()
+	if l.names, err = l.possibleNames(); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return l, release, nil
 }
 
 func errTooManyCookies() error {
@@ -72,13 +112,7 @@ func errNoSessionID() error {
 }
 
 func (l *sessionLookup) run() (found session.SessionLookup, _ error) {
-	if len(l.ids) > maxCookieIDs {
-		return found, errTooManyCookies()
-	}
-	names := l.possibleNames()
-	if len(names) > session.MaxKeyFingerprints {
-		return found, errTooManyCookies()
-	}
+	names := l.names
 	stored := l.storedKeys(slices.Concat(names, l.ids)) // the text may be the whole name, also of a plain key
 	if len(stored) > 0 {
 		names = nil
@@ -99,8 +133,12 @@ func (l *sessionLookup) run() (found session.SessionLookup, _ error) {
 	return found, nil
 }
 
-// possibleNames returns the distinct names of the session keys that the cookie may stand for.
-func (l *sessionLookup) possibleNames() (names []string) {
+// possibleNames returns the distinct names of the session keys that the cookie may stand for. If they are too many,
+// as for a header with several long cookies, it keeps those with a prefix that the application uses.
+func (l *sessionLookup) possibleNames() (names []string, _ error) {
+	if len(l.ids) > maxCookieIDs {
+		return nil, errTooManyCookies()
+	}
 	prefixes := l.prefixesInUse()
 	for _, id := range l.ids {
 		names = append(names, l.SessionKeyNames(id, prefixes)...)
@@ -109,7 +147,17 @@ func (l *sessionLookup) possibleNames() (names []string) {
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	names = slices.Compact(names)
+	if len(names) > session.MaxKeyFingerprints && len(prefixes) > 0 {
+		names = slices.DeleteFunc(names, func(name string) bool {
+			prefix, _ := l.MatchSessionKey(name)
+			return !slices.Contains(prefixes, prefix)
+		})
+	}
+	if len(names) > session.MaxKeyFingerprints {
+		return nil, errTooManyCookies()
+	}
+	return names, nil
 }
 
 // prefixesInUse returns what precedes the ids in a sample of the application's session keys.
@@ -148,8 +196,8 @@ func (l *sessionLookup) describe(k fsm.KeyInfo) session.StoredKey {
 	for element := range k.Value.Elements() {
 		described.Bytes += len(element)
 	}
-	if k.ExpireAt != 0 {
-		described.TTL = time.Duration(max(k.ExpireAt-l.nowMS+999, 1000)/1000) * time.Second
+	if k.EffectiveExpireAt != 0 {
+		described.TTL = l.timeUntil(k.EffectiveExpireAt)
 	}
 	if k.IsSession {
 		prefix, _ := l.MatchSessionKey(k.Name)
@@ -157,6 +205,11 @@ func (l *sessionLookup) describe(k fsm.KeyInfo) session.StoredKey {
 		described.Fields = l.FieldNames(profile.ContentFromValue(k.Value).WithBudget(l.budget), secrets)
 	}
 	return described
+}
+
+// timeUntil rounds up to whole seconds, at least one.
+func (l *sessionLookup) timeUntil(expiryMS int64) time.Duration {
+	return time.Duration(max(expiryMS-l.nowMS+999, 1000)/1000) * time.Second
 }
 
 // isTooShortForID excludes the other parts of a header, such as the value of "theme=dark".

@@ -39,6 +39,13 @@ func (s auditedShop) do(name string, args ...string) {
 	}
 }
 
+func (s auditedShop) advance(d time.Duration) {
+	s.t.Helper()
+	if err := s.Log.Advance(d); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 func (s auditedShop) find(cookie string) session.SessionLookup {
 	s.t.Helper()
 	found, _, err := s.FindApplicationSession(s.t.Context(), operator, "shop", cookie)
@@ -183,11 +190,6 @@ func TestSuppressedWrites_OneKeyCannotFloodTheAuditLog(t *testing.T) {
 func TestEvictions_CrawlerHidesNoCart(t *testing.T) {
 	t.Parallel()
 	s := newAuditedShop(t, session.Application{Framework: "express", MaxMemoryBytes: 64 << 10})
-	advance := func(d time.Duration) {
-		if err := s.Log.Advance(d); err != nil {
-			t.Fatal(err)
-		}
-	}
 	crawl := func(from, to int) {
 		for i := from; i < to; i++ {
 			s.do("set", fmt.Sprintf("sess:%032d", i), `{"cookie":{}}`)
@@ -195,7 +197,7 @@ func TestEvictions_CrawlerHidesNoCart(t *testing.T) {
 	}
 	s.do("set", "sess:"+strings.ToLower(expressID), annsExpress)
 	s.do("set", "sess:"+expressID, `{"cookie":{}}`)
-	advance(time.Minute)
+	s.advance(time.Minute)
 	s.do("set", "sess:"+expressID, `{"cookie":{},"cart":"`+strings.Repeat("x", 20<<10)+`"}`)
 	crawl(0, 400)
 	for i := 0; len(s.find(expressID).Keys) > 0; i++ { // logins displace the crawler's sessions, and then the cart
@@ -206,9 +208,79 @@ func TestEvictions_CrawlerHidesNoCart(t *testing.T) {
 	if got := len(s.history(evictions)); got != 61 {
 		t.Errorf("got %d events, want 60 of the crawler and one of the cart", got)
 	}
-	advance(time.Minute)
+	s.advance(time.Minute)
 	crawl(400, 500)
 	if got := s.history(evictions); len(got) <= 61 || !strings.Contains(got[61].Description, "have no line") {
 		t.Errorf("after a minute, got %d events: %+v", len(got), got[len(got)-1])
+	}
+}
+
+func TestFindBans_ReportsABanUntilItEnds(t *testing.T) {
+	t.Parallel()
+	s := newAuditedShop(t, session.Application{Framework: "express"})
+	bans := func() string {
+		t.Helper()
+		history := s.history(session.HistoryQuery{Keys: s.find(expressID).Fingerprints})
+		q := session.CookieQuery{Application: "shop", Cookie: expressID}
+		found, err := s.FindApplicationBans(t.Context(), operator, q, history)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := ""
+		for _, ban := range found {
+			text += fmt.Sprint(ban.User, " ", ban.TTL.Round(time.Hour))
+		}
+		return text
+	}
+	s.do("set", "sess:"+expressID, annsExpress, "ex", "7200")
+	if got := bans(); got != "" {
+		t.Errorf("before the revocation: got %q", got)
+	}
+	if _, err := s.RevokeUserSessions(t.Context(), operator, "shop/ann", session.UserSessionFilter{}); err != nil {
+		t.Fatal(err)
+	}
+	s.do("set", "sess:"+expressID, annsExpress, "ex", "7200")
+	if got := bans(); got != "shop/ann 2h0m0s" {
+		t.Errorf("got %q, want the ban of shop/ann for the session's TTL", got)
+	}
+	s.advance(3 * time.Hour)
+	if got := bans(); got != "" {
+		t.Errorf("after the ban: got %q", got)
+	}
+}
+
+func TestFindSession_DescribesReclassificationAndTTL(t *testing.T) {
+	t.Parallel()
+	s := newAuditedShop(t, session.Application{})
+	s.do("set", "club:"+expressID, `{"no":7}`, "ex", "600")
+	a, _, err := s.GetApplication(t.Context(), operator, "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.Framework, a.UserField, a.SessionPatterns = "json", "no", []string{"club:{id}"}
+	if _, _, err := s.UpdateApplication(t.Context(), operator, a); err != nil {
+		t.Fatal(err)
+	}
+	header := "csrftoken=" + strings.Repeat("ab", 32) + "; other=" + strings.Repeat("cd", 32) + "; session=" + expressID
+	keys := s.find(header).Fingerprints
+	s.advance(time.Hour)
+	s.do("set", "club:"+expressID, `{}`)
+	got := s.history(session.HistoryQuery{Keys: keys})
+	if len(got) != 2 || !strings.HasSuffix(got[0].Description, "were reclassified") ||
+		!strings.Contains(got[1].Description, "the TTL that the application gave") || got[1].Cause != "idle" {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestFindSession_LimitsTheTTLByThePolicy(t *testing.T) {
+	t.Parallel()
+	s := newAuditedShop(t, session.Application{Framework: "express"})
+	s.do("set", "sess:"+expressID, annsExpress, "ex", "86400")
+	change := session.PolicyChange{AbsoluteLifetime: new(time.Hour)}
+	if _, err := s.PatchPolicy(t.Context(), operator, "application", change); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.find(expressID).Keys[0].TTL; got.Round(time.Hour) != time.Hour {
+		t.Errorf("got the TTL %v, want an hour", got)
 	}
 }

@@ -44,7 +44,7 @@ func (s *Service) Survey(ctx context.Context, a session.Application) (session.Ke
 	}
 	report := sample.Report()
 	if a.Usage.UsersRecognised {
-		report.Proposal = nil // although the sample may have no user
+		report = report.WithoutAdvice() // although the sample may have no user
 	}
 	return report, nil
 }

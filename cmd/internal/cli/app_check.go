@@ -58,14 +58,12 @@ func printRedisCompatibilityReport(w io.Writer, r *importer.CompatibilityReport)
 		fmt.Fprintf(w, "%-12s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	row("keys", "%d, of which %d were read", r.Keys, r.Sampled)
-	for _, shape := range r.Survey.Shapes {
-		row("key shape", "%s", formatKeyShape(shape))
-	}
+	describeSurvey(r.Survey, func(name, text string) { row(name, "%s", text) })
 	switch {
 	case r.Survey.Proposal != nil:
 		row("framework", "no built-in profile finds a user by itself; the counts assume the command below")
 	case r.Profile == nil:
-		row("framework", "not detected, and no field looks like a user; log a user in, or try --user-field")
+		row("framework", "not detected; log a user in, or name the user and the keys with --user-field and --session-pattern")
 	default:
 		row("framework", "%s (%s)", r.Profile.Name, r.Profile.Title)
 	}

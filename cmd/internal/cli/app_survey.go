@@ -14,11 +14,22 @@ func addSurvey(t *table, a session.Application, s session.KeySurvey) {
 	if s.Keys < a.Sessions+a.Usage.PlainKeys {
 		t.addRow("sample", pluralize(s.Keys, "key"))
 	}
-	for _, shape := range s.Shapes {
-		t.addRow("key shape", formatKeyShape(shape))
-	}
+	describeSurvey(s, func(name, text string) { t.addRow(name, text) })
 	if p := s.Proposal; p != nil {
 		t.footer = "\n" + proposalAdvice(p) + "\n" + profileCommand("set "+shellQuote(a.Name), a, *p)
+	}
+}
+
+// describeSurvey calls row for each line about a survey, except for its proposal.
+func describeSurvey(s session.KeySurvey, row func(name, text string)) {
+	for _, shape := range s.Shapes {
+		row("key shape", formatKeyShape(shape))
+	}
+	if s.MissingUserField != "" {
+		row("warning", "No sampled value has the user field "+s.MissingUserField+".")
+	}
+	if len(s.Fields) > 0 {
+		row("fields", strings.Join(s.Fields, ", ")+"; if one of them is the user, name it with --user-field")
 	}
 }
 

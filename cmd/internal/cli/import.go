@@ -70,6 +70,10 @@ imported again. A session that ended in Redis between two runs is deleted from H
 			if err != nil {
 				return fmt.Errorf("%w (the import is incomplete: run it again to continue)", err)
 			}
+			if s.NoSessions {
+				fmt.Fprintln(p.Stderr, "warning: none of the keys is a session, so no user can be listed or revoked. "+
+					"`hydrastore app show NAME` proposes the settings; the import need not be repeated.")
+			}
 			fmt.Fprintf(p.Stderr, "took %v\n", time.Since(start).Round(time.Millisecond))
 			return nil
 		},

@@ -5,8 +5,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -70,21 +73,30 @@ func (r *clusterClient) findSession(
 	ctx context.Context, application, cookie string,
 ) (found session.SessionLookup, history session.HistoryPage, err error) {
 	var events []session.HistoryEvent
+	bans := map[string]session.KeyBan{} // by user
 	for range maxHistoryPages {
 		q := session.CookieQuery{Application: application, Cookie: cookie, Before: history.Next}
 		if found, history, err = r.FindApplicationSession(ctx, q); err != nil {
 			return found, history, err
 		}
 		events = append(events, history.Events...)
+		for _, ban := range found.Bans {
+			bans[ban.User] = ban
+		}
 		if len(events) >= maxFoundEvents || history.Next == "" {
 			break
 		}
 	}
 	history.Events = events
+	found.Bans = slices.SortedFunc(maps.Values(bans), func(a, b session.KeyBan) int { return cmp.Compare(a.User, b.User) })
 	return found, history, nil
 }
 
 func printSessionLookup(w io.Writer, found session.SessionLookup, history session.HistoryPage) error {
+	for _, ban := range found.Bans {
+		fmt.Fprintf(w, "After a revocation, %s is banned from this key until %s, and needs a new cookie to log in.\n\n",
+			cmp.Or(ban.User, "a user whom the profile cannot read"), formatTime(time.Now().Add(ban.TTL)))
+	}
 	var tables []*table
 	for _, k := range found.Keys {
 		tables = append(tables, storedKeyTable(k, found.Profile))

@@ -72,10 +72,11 @@ func CheckCompatibility(
 	}
 	report, err := s.classify(ctx, o)
 	if p := report.Survey.Proposal; p != nil && err == nil {
+		missing := report.Survey.MissingUserField
 		report, err = s.classify(ctx, profile.Options{
 			Framework: p.Framework, Source: p.Profile, UserField: p.UserField, Patterns: p.SessionPatterns,
 		})
-		report.Survey.Proposal = p
+		report.Survey.Proposal, report.Survey.MissingUserField = p, missing
 	}
 	report.OtherProfiles, report.Unsupported = others, map[string]int64{}
 	for i := 0; i < len(s.sources) && err == nil; i++ {
@@ -124,7 +125,7 @@ func (s sampler) classify(ctx context.Context, o profile.Options) (report Compat
 	})
 	report.Profile, report.Survey = classifier.Profile(), sample.Report()
 	if report.WithUser > 0 {
-		report.Survey.Proposal = nil // the survey decodes fewer values
+		report.Survey = report.Survey.WithoutAdvice() // the survey decodes fewer values
 	}
 	report.TooLarge, report.OtherTypes = omitted.TooLarge, omitted.OtherTypes
 	report.Sampled += omitted.TooLarge + omitted.OtherTypes

@@ -58,6 +58,8 @@ type Summary struct {
 	Locks      int
 	TooLarge   int            // exceed the largest configurable size
 	Rejected   map[string]int // by Hydrastore, keyed by error message
+
+	NoSessions bool // the application has keys from Redis, but Hydrastore takes none of its keys for a session
 }
 
 // SessionCount returns the number of keys that were compared with the target.
@@ -95,8 +97,17 @@ func Run(ctx context.Context, o Options) (Summary, error) {
 	}
 	if r.summary.SessionCount() > 0 { // if Redis is empty, assume a flush rather than a logout of all users
 		err = r.deleteSessionsEndedInSource(ctx)
+		r.summary.NoSessions = r.targetHasNoSessions(ctx)
 	}
 	return r.summary, err
+}
+
+// targetHasNoSessions reports false if that is unknown.
+func (r *importRun) targetHasNoSessions(ctx context.Context) bool {
+	if r.to.DBSize(ctx).Err() != nil { // unlike INFO, it waits until the node has applied the import
+		return false
+	}
+	return r.to.InfoMap(ctx, "stats").Item("Stats", "hydrastore_sessions") == "0"
 }
 
 // importDatabase imports one Redis database, handing batches of keys to workers.

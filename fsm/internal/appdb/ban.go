@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -65,6 +66,17 @@ func (t *Table) HasBans() bool { return t.bans.Len() > 0 }
 // IsBanned reports whether a revoked session of the same owner had the session's key.
 func (t *Table) IsBanned(s Session) bool {
 	return t.hasBan(t.applicationOf(s), s.Key, digestUser(s.User))
+}
+
+// BanExpiry returns when the last ban of a user ("" = none) from a name ends, in any database; 0 = there is no ban.
+func (t *Table) BanExpiry(a *Application, name, user string) (expiryMS int64) {
+	owner := digestUser([]byte(cmp.Or(user, a.anonymousOwner)))
+	for db := range keyspace.Databases {
+		if e := t.bans.Get(a.settings.Name, banKey(a.settings.key(db, name).hash, owner), t.env.ClockMS); e != nil {
+			expiryMS = max(expiryMS, e.ExpiryMS)
+		}
+	}
+	return expiryMS
 }
 
 func (t *Table) hasBan(a *Application, key session.KeyHash, user userDigest) bool {

@@ -45,6 +45,8 @@ type KeyInfo struct {
 	Value      keyspace.Value
 	Owner      string // "" = none
 	Unreadable bool
+
+	EffectiveExpireAt int64 // ExpireAt under the timeouts of the policy, as the command TTL reports it
 }
 
 // keysPerPage bounds how long ScanKeys holds the state's lock.
@@ -58,10 +60,14 @@ func (t *Table) ScanKeys(a *Application, db int, cursor uint64) (keys []string, 
 
 // KeyInfo reads a key. The Value is nil if the key does not exist.
 func (t *Table) KeyInfo(a *Application, db int, name string) KeyInfo {
-	k := database{t.newView(a), db}.lookup(name)
+	d := database{t.newView(a), db}
+	k := d.lookup(name)
 	info := KeyInfo{
 		DB: db, Name: name, IsSession: k.isSession, Value: k.Value, Owner: k.owner, Unreadable: k.unreadable,
-		ExpireAt: k.ExpireAt,
+		ExpireAt: k.ExpireAt, EffectiveExpireAt: k.ExpireAt,
+	}
+	if k.isSession && k.Value != nil {
+		info.EffectiveExpireAt = d.effectiveExpiry(k)
 	}
 	if k.session != nil {
 		info.Session = k.session.timers.ID

@@ -13,6 +13,7 @@ import (
 
 // How surely a field holds the user who is logged in. An id ranks above a name, because users can change their names.
 const (
+	rankConfigured = 2000 // the operator has named the field
 	rankBuiltin    = 1000 // a built-in profile finds the user
 	rankUserID     = 100  // user_id, userId, user.id
 	rankShortID    = 85   // uid, sub
@@ -96,6 +97,12 @@ func rankField(f payload.Field) int {
 		}
 	}
 	return 0
+}
+
+// selects reports whether a path leads to a field that has a value.
+func selects(path payload.Path, f payload.Field) bool {
+	return f.Text != "" && f.Text != "0" &&
+		slices.EqualFunc(path, f.Path, func(s payload.PathStep, f payload.FieldStep) bool { return s.Matches(f.Name) })
 }
 
 // pathBytes returns at least the length of a field's path.

@@ -178,7 +178,9 @@ func (h *shape) customProfile(found *finding) string {
 	if len(nested) > 0 {
 		fields = append(fields, "nested: {"+strings.Join(nested, ", ")+"}")
 	}
-	return fmt.Sprintf("{%s, user: %s}", strings.Join(fields, ", "), yamlList(found.path))
+	caveats := profile.Lookup("json").Caveats // of every profile that does not know its framework
+	return fmt.Sprintf("{%s, user: %s, caveats: %s}", strings.Join(fields, ", "), yamlList(found.path),
+		yamlList(caveats...))
 }
 
 // yamlList formats printable ASCII strings, which Go and YAML quote alike.

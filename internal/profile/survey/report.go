@@ -89,7 +89,7 @@ func compareFormats(a, b format) int {
 func describeShapes(shapes []*shape) (all []session.KeyShape) {
 	var others []*shape
 	for _, h := range shapes {
-		if h.glob == "" && (h.sessions > 0 || h.sessionRank() > 0) {
+		if h.mayBeSessions() {
 			all = append(all, h.describe())
 			continue
 		}
@@ -121,3 +121,18 @@ func (h *shape) describe() session.KeyShape {
 	}
 	return d
 }
+
+// likelySessionFields returns the sorted fields of the shape that is most likely to hold sessions. Without a hint in
+// its name, that is the largest one whose keys have an id and a TTL.
+func likelySessionFields(shapes []*shape) []string {
+	i := slices.IndexFunc(shapes, (*shape).mayBeSessions)
+	if i < 0 {
+		i = slices.IndexFunc(shapes, func(h *shape) bool { return len(h.fields) > 0 && h.withoutTTL == 0 })
+	}
+	if i < 0 {
+		return nil
+	}
+	return slices.Sorted(slices.Values(shapes[i].fields))
+}
+
+func (h *shape) mayBeSessions() bool { return h.glob == "" && (h.sessions > 0 || h.sessionRank() > 0) }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
 	"github.com/hydrastore/hydrastore/internal/profile/payload"
@@ -35,6 +36,8 @@ const (
 	maxEncodings      = 4  // of one shape
 	maxReportedShapes = 10
 	maxReportedFields = 3
+	maxListedFields   = 20
+	maxListedDepth    = 3 // deeper names are more often data
 )
 
 // Survey collects a sample of keys. It is not safe for concurrent use.
@@ -45,10 +48,12 @@ type Survey struct {
 	detector  *profile.SessionKeyClassifier            // detects a framework by the value alone
 	builtin   map[string]*profile.SessionKeyClassifier // by framework, as far as detected
 	remaining int                                      // bytes that may still be decoded
+	userField payload.Path                             // of the options, if hasUserField
 
-	shapes     map[shapeKey]*shape
-	keys       int
-	recognised bool // the current options find a user
+	shapes       map[shapeKey]*shape
+	keys         int
+	recognised   bool // the current options find a user
+	sawUserField bool // a value has the field that the options name
 }
 
 // shapeKey identifies the keys with an id by their frame, and the others by their first word.
@@ -67,6 +72,7 @@ type shape struct {
 	formats               map[format]int     // how many values have each
 	examples              map[format]example // one for each format with an encoding
 	findings              map[string]*finding
+	fields                []string // the paths of the first fields that its values have
 }
 
 // format is the type of a value and, for a string, its chain of decoders.
@@ -103,10 +109,18 @@ func New(ctx context.Context, current profile.Options, budgetBytes int) (*Survey
 	if err != nil {
 		return nil, err
 	}
-	return &Survey{
+	s := &Survey{
 		ctx: ctx, options: current, current: classifier, detector: detector, remaining: budgetBytes,
 		builtin: map[string]*profile.SessionKeyClassifier{}, shapes: map[shapeKey]*shape{},
-	}, nil
+	}
+	if s.hasUserField() {
+		s.userField, err = payload.ParsePath(current.UserField)
+	}
+	return s, err
+}
+
+func (s *Survey) hasUserField() bool {
+	return s.options.UserField != "" && s.options.UserField != profile.None
 }
 
 const anyName = "{id:any}"
@@ -123,11 +137,12 @@ func (s *Survey) Add(name string, read func() (value keyspace.Value, hasTTL bool
 		if value == nil {
 			return
 		}
-		f, findings := s.examine(example{name, value}, id)
+		f, fields, findings := s.examine(example{name, value}, id)
 		if len(findings) > 0 {
 			h, id = s.shapeOf(name, findings[0].user)
 		}
 		h.addValue(example{name, value}, f, hasTTL, findings)
+		h.addFields(fields)
 	}
 	s.shapes[h.shapeKey] = h
 	s.keys++
@@ -166,13 +181,13 @@ func (s *Survey) wantsValue(h *shape) bool {
 	return h.reads < maxReadsPerShape && !s.Exhausted()
 }
 
-// examine returns the format of a value and the places that may hold its user, the most likely first. id is the id in
-// the key's name, or "".
-func (s *Survey) examine(e example, id string) (format, []*finding) {
+// examine returns the format of a value, its fields, and the places that may hold its user, the most likely first. id
+// is the id in the key's name; for "" only the format is returned.
+func (s *Survey) examine(e example, id string) (format, []payload.Field, []*finding) {
 	f := format{kind: e.value.Type()}
 	s.remaining -= e.value.Size()
 	if e.value.Size() > MaxValueBytes {
-		return f, nil
+		return f, nil, nil
 	}
 	budget := payload.NewBudget(s.ctx, valueBudget)
 	defer func() { s.remaining -= valueBudget - budget.Remaining() }()
@@ -183,23 +198,29 @@ func (s *Survey) examine(e example, id string) (format, []*finding) {
 	case keyspace.TypeHash:
 		layout = payload.ExploreHash(e.value.Elements(), budget)
 	default:
-		return f, nil
+		return f, nil, nil
 	}
 	f.encoding = layout.Encoding
 	content := profile.ContentFromValue(e.value).WithBudget(budget)
 	if _, isSession := s.current.MatchSessionKey(e.name); isSession && !s.recognised {
 		s.recognised = s.current.ExtractOwner(content).Kind == profile.User
 	}
+	s.sawUserField = s.sawUserField || slices.ContainsFunc(layout.Fields, s.isUserField)
 	if id == "" {
-		return f, nil
+		return f, nil, nil
 	}
 	var findings []*finding
-	for _, field := range layout.Fields {
+	for i, field := range layout.Fields {
 		s.remaining -= pathBytes(field) * pathByteCost
 		if s.Exhausted() {
+			layout.Fields = layout.Fields[:i]
 			break
 		}
-		if rank := rankField(field); rank > 0 && field.Text != id {
+		if s.isUserField(field) {
+			_, nested := fieldPath(field)
+			findings = append(findings,
+				&finding{path: s.options.UserField, nested: nested, rank: rankConfigured, user: field.Text})
+		} else if rank := rankField(field); rank > 0 && field.Text != id {
 			path, nested := fieldPath(field)
 			findings = append(findings, &finding{path: path, nested: nested, rank: rank, user: field.Text})
 		}
@@ -208,7 +229,11 @@ func (s *Survey) examine(e example, id string) (format, []*finding) {
 		findings = append(findings, found)
 	}
 	slices.SortFunc(findings, compareFindings)
-	return f, findings
+	return f, layout.Fields, findings
+}
+
+func (s *Survey) isUserField(f payload.Field) bool {
+	return s.hasUserField() && selects(s.userField, f)
 }
 
 // findWithBuiltin returns the built-in profile that would find the user if it knew the key's pattern, or nil.
@@ -252,6 +277,20 @@ func (h *shape) addValue(e example, f format, hasTTL bool, findings []*finding) 
 	}
 }
 
+func (h *shape) addFields(fields []payload.Field) {
+	for _, f := range fields {
+		if len(h.fields) == maxListedFields {
+			return
+		}
+		if len(f.Path) == 0 || len(f.Path) > maxListedDepth || pathBytes(f) > contract.MaxUserFieldBytes {
+			continue
+		}
+		if path, _ := fieldPath(f); !slices.Contains(h.fields, path) {
+			h.fields = append(h.fields, path)
+		}
+	}
+}
+
 func compareFindings(a, b *finding) int {
 	return cmp.Or(b.rank-a.rank, b.count-a.count, cmp.Compare(a.path, b.path), cmp.Compare(a.framework, b.framework))
 }
@@ -276,12 +315,18 @@ func (h *shape) isOutlier(found *finding) bool {
 	return false
 }
 
-// Report describes the keys that were added. It has a proposal only if the current settings find no user in them.
+// Report describes the keys that were added. It has advice only if the current settings find no user in them.
 func (s *Survey) Report() session.KeySurvey {
 	shapes := s.mergedShapes()
 	report := session.KeySurvey{Keys: s.keys, Shapes: describeShapes(shapes)}
-	if !s.recognised && s.options.UserField != profile.None {
-		report.Proposal = s.propose(shapes)
+	if s.recognised || s.options.UserField == profile.None {
+		return report
+	}
+	if s.hasUserField() && !s.sawUserField && s.keys > 0 {
+		report.MissingUserField = s.options.UserField
+	}
+	if report.Proposal = s.propose(shapes); report.Proposal == nil {
+		report.Fields = likelySessionFields(shapes)
 	}
 	return report
 }

@@ -306,3 +306,34 @@ func TestReport_HidesAddressInKeyName(t *testing.T) {
 		}
 	}
 }
+
+func TestSurvey_UsesTheConfiguredUserField(t *testing.T) {
+	t.Parallel()
+	const value = `{"auth":{"member_no":101,"nick":"ann"},"views":1}`
+	for stored, wantFramework := range map[string]string{value: "json", compressed(value): ""} {
+		keys := []key{text("CLUB_sessions:"+hexID, stored)}
+		got := surveyOf(t, profile.Options{UserField: "auth.member_no"}, keys...)
+		p := got.Proposal
+		if fmt.Sprint(usersUnder(t, p, keys)) != "[101]" || p.Framework != wantFramework || got.MissingUserField != "" {
+			t.Fatalf("got %+v with %+v, want the user 101", got, p)
+		}
+		c, err := profile.New(profile.Options{Framework: p.Framework, Source: p.Profile})
+		if err != nil || !strings.Contains(fmt.Sprint(c.Profile().Warnings()), "until the cookie changes") {
+			t.Errorf("%+v does not warn of ids that a login keeps: %v", p, err)
+		}
+	}
+}
+
+func TestSurvey_ListsTheFieldsIfNoneIsTheUser(t *testing.T) {
+	t.Parallel()
+	const value = `{"auth":{"member_no":101},"tabs":{"` + hexID + `":1},"views":1}`
+	for _, prefix := range []string{"CLUB_sessions:", "club:"} {
+		for _, userField := range []string{"", "auth.membr_no"} {
+			got := surveyOf(t, profile.Options{UserField: userField}, text(prefix+hexID, value))
+			if got.Proposal != nil || got.MissingUserField != userField ||
+				fmt.Sprint(got.Fields) != "[auth.member_no tabs.* views]" {
+				t.Errorf("%s with the user field %q: got %+v", prefix, userField, got)
+			}
+		}
+	}
+}
