@@ -306,6 +306,9 @@ const outlierRatio = 4
 // isOutlier reports whether a field is rare, and occurs without a far more common one. The user's id accompanies the
 // other fields of a login, so such a field is rather what a few visitors have entered.
 func (h *shape) isOutlier(found *finding) bool {
+	if found.rank == rankConfigured {
+		return false
+	}
 	for _, other := range h.findings {
 		isFarMoreCommon := other.count >= outlierRatio*found.count
 		if found.path != "" && other.path != "" && isFarMoreCommon && !slices.Contains(found.neighbours, other.path) {
