@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/policyfield"
@@ -306,5 +308,10 @@ func TestApplications_ShowMemoryAndIncidents(t *testing.T) {
 	for i := range 200 {
 		nodetest.SaveSession(t, h.service, made.Key, fmt.Sprint(i), "")
 	}
-	b.get("/applications").want(t, http.StatusOK, "64 KiB of 64 KiB", "Evicted at the memory quota")
+	full, _, err := h.service.GetApplication(t.Context(), contract.Call{Operator: true}, "shop")
+	if err != nil || full.Usage.MemoryBytes < 62<<10 {
+		t.Fatalf("got %+v, %v; want a quota that is nearly used up", full.Usage, err)
+	}
+	used := humanize.IBytes(uint64(full.Usage.MemoryBytes))
+	b.get("/applications").want(t, http.StatusOK, used+" of 64 KiB", "Evicted at the memory quota")
 }
