@@ -16,7 +16,7 @@ type SessionLookup struct {
 	Fingerprints []KeyFingerprint
 }
 
-// KeyBan is the remainder of a revocation: while it lasts, the user cannot log in under the key, and needs a new cookie.
+// KeyBan is left by a revocation. While it lasts, the user cannot log in under the key, and needs a new cookie.
 type KeyBan struct {
 	User string        // "" = every value whose user cannot be read
 	TTL  time.Duration // in whole seconds, rounded up

@@ -49,8 +49,8 @@ func (s *Service) FindSession(
 	return l.run()
 }
 
-// FindBans returns the bans on the keys that belong to a cookie: those of the first maxBannedUsers users in history, and
-// those without a user. Errors: those of FindSession.
+// FindBans returns the bans on the keys that belong to a cookie: those of the first maxBannedUsers users in history,
+// and those without a user. Errors: those of FindSession.
 func (s *Service) FindBans(
 	ctx context.Context, q session.CookieQuery, history []session.HistoryEvent, nowMS int64,
 ) (bans []session.KeyBan, _ error) {
