@@ -391,7 +391,7 @@ func TestOperations_RejectInvalidValues(t *testing.T) {
 		},
 		{
 			name:  "endless session",
-			r:     request{method: "PUT", target: "/v1/policies/p", body: `{"idle_timeout_s":0,"absolute_lifetime_s":0}`},
+			r:     request{method: "PUT", target: "/v1/policies/default", body: `{"idle_timeout_s":0,"absolute_lifetime_s":0}`},
 			field: "idle_timeout_s",
 		},
 		{

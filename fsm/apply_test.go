@@ -334,7 +334,7 @@ func TestApply_MalformedCommandChangesNothing(t *testing.T) {
 		"delete unknown user": {deleteUser(&fsmpb.DeleteUser{Name: "unknown", Caller: system()}), codeNotFound},
 		"delete old version": {deleteUser(&fsmpb.DeleteUser{Name: "ann", ExpectedVersion: ptr(uint64(1)),
 			Caller: system()}), codeVersion},
-		"policy without end": {putPolicy(timers("p", 0, 0, 0)), codeInvalid},
+		"policy without end": {putPolicy(timers("default", 0, 0, 0)), codeInvalid},
 		"policy for aeons":   {putPolicy(timers("p", 1<<60, 0, 0)), codeInvalid},
 		"policy of no time":  {putPolicy(timers("p", 1, 0, 0)), codeInvalid},
 		"policy backwards":   {putPolicy(timers("p", -1000, 1000, 0)), codeInvalid},

@@ -401,6 +401,8 @@ func (m *model) rejectsTimers(c *fsmpb.CreateSession, p *modelPolicy, free bool,
 	switch {
 	case (p.bind == fsmpb.AddressBinding_ADDRESS_BINDING_STRICT || c.BindAddress) && len(c.Address) == 0:
 		set(r, session.CodeInvalid, "client_ip")
+	case !p.hasTimeout():
+		set(r, session.CodeInvalid, "policy")
 	case c.Permanent && c.IdleMs != nil:
 		set(r, session.CodeInvalid, "idle_timeout_s")
 	case c.Permanent && !p.mayPermanent:

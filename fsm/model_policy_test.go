@@ -59,10 +59,10 @@ func (m *model) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
 		next.absolute = *c.AbsoluteMs
 	}
 	switch {
-	case next.idle == 0 && next.absolute == 0 && next.inactivity == 0:
+	case !next.hasTimeout() && c.Name == "default":
 		set(r, session.CodeInvalid, "idle_timeout_s")
 		return
-	case next.window > next.shortest():
+	case next.hasTimeout() && next.window > next.shortest():
 		set(r, session.CodeInvalid, "touch_window_s")
 		return
 	case next.keys > fsmpb.KeyFormat_KEY_FORMAT_WS:
@@ -70,6 +70,9 @@ func (m *model) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
 		return
 	case limitField != "":
 		set(r, session.CodeInvalid, limitField)
+		return
+	case old != nil && old.hasTimeout() && !next.hasTimeout() && !m.hasApplicationUnder(c.Name):
+		set(r, session.CodeInvalid, "idle_timeout_s")
 		return
 	}
 	next.version = m.nextVersion()
@@ -81,6 +84,17 @@ func (m *model) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
 		m.changePolicy(old, next)
 	}
 	r.Payload = &fsmpb.Result_Version{Version: old.version}
+}
+
+func (p *modelPolicy) hasTimeout() bool { return p.idle != 0 || p.absolute != 0 || p.inactivity != 0 }
+
+func (m *model) hasApplicationUnder(policy string) bool {
+	for _, u := range m.users {
+		if u.app != nil && u.app.put.Settings.Policy == policy {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *modelPolicy) takeRules(c *fsmpb.PutPolicy) {
@@ -180,14 +194,14 @@ func (m *model) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) {
 	p := m.policies[c.Name]
 	used := len(m.of(func(s *modelSession) bool { return s.policy == p })) > 0
 	for _, u := range m.users {
-		used = used || slices.Contains(u.policies, c.Name) || (u.app != nil && u.app.put.Settings.Policy == c.Name)
+		used = used || slices.Contains(u.policies, c.Name)
 	}
 	switch {
 	case p == nil:
 		set(r, session.CodeNotFound, "policy")
 	case c.ExpectedVersion != nil && *c.ExpectedVersion != p.version:
 		set(r, session.CodeVersionMismatch, "policy")
-	case c.Name == "default" || used:
+	case c.Name == "default" || used || m.hasApplicationUnder(c.Name):
 		set(r, session.CodeConflict, "policy")
 	default:
 		delete(m.policies, c.Name)

@@ -162,6 +162,9 @@ func (p *modelPolicy) effectiveWindow() int64 {
 	if p.window >= 0 {
 		return p.window
 	}
+	if !p.hasTimeout() {
+		return 60_000
+	}
 	return min(p.shortest()/32, 60_000)
 }
 

@@ -31,6 +31,10 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
+	isForApplications := p.Name == contract.PresetApplication || s.applications.UsesPolicy(p.Name)
+	if old != nil && old.HasTimeout() && !p.HasTimeout() && !isForApplications {
+		return contract.ErrPolicyNeedsTimeout()
+	}
 	return s.storePolicy(old, p, r)
 }
 

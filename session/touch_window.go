@@ -33,5 +33,5 @@ func (p Policy) SlidingTimeout() time.Duration {
 	return min(p.IdleTimeout, p.InactivityTimeout)
 }
 
-// HasTimeout reports whether the policy ends sessions. Only the policy "application" may have no timeout.
+// HasTimeout reports whether the policy ends sessions. A policy without a timeout admits only applications' sessions.
 func (p Policy) HasTimeout() bool { return p.SlidingTimeout() != 0 || p.AbsoluteLifetime != 0 }

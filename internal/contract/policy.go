@@ -72,11 +72,8 @@ func ValidatePolicy(p session.Policy) error {
 		return session.Invalid("inactivity_timeout_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
 	case p.InactivityTimeout != 0 && p.InactivityTimeout < MinIdleTimeout:
 		return session.Invalid("inactivity_timeout_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
-	case !p.HasTimeout() && p.Name != PresetApplication:
-		return session.Invalid(
-			"idle_timeout_s",
-			"a policy needs an idle timeout, an inactivity timeout or an absolute lifetime: its sessions would never end",
-		)
+	case !p.HasTimeout() && p.Name == session.DefaultPolicyName:
+		return ErrPolicyNeedsTimeout()
 	case p.TouchWindow != session.TouchWindowAuto && p.TouchWindow < 0:
 		return session.Invalid("touch_window_s", "must be 0 (every use is written) or more")
 	case p.HasTimeout() && p.TouchWindow > p.SlidingTimeout():
@@ -92,6 +89,12 @@ func ValidatePolicy(p session.Policy) error {
 		return err
 	}
 	return validatePolicyLimits(p.PolicyLimits)
+}
+
+// ErrPolicyNeedsTimeout rejects a policy without a timeout that may have sessions other than those of applications.
+func ErrPolicyNeedsTimeout() *session.Error {
+	return session.Invalid("idle_timeout_s",
+		"this policy needs an idle timeout, an inactivity timeout or an absolute lifetime: its sessions would never end")
 }
 
 // ValidatePolicyName returns CodeInvalid or CodeTooLarge if name is not a valid policy name.

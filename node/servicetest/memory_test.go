@@ -259,3 +259,27 @@ func largeValues(e *env) {
 	e.ok("restore", restore(e.T, e.s, file.Bytes()))
 	check("after the restore")
 }
+
+func TestPolicy_OnlyThoseForApplicationsMayLackATimeout(t *testing.T) {
+	t.Parallel()
+	e := withBudget(t)
+	none := session.PolicyChange{IdleTimeout: new(time.Duration(0)), AbsoluteLifetime: new(time.Duration(0))}
+	if _, err := e.s.PutPolicy(t.Context(), byOperator, "forum", none); err != nil {
+		t.Fatalf("a new policy: %v", err)
+	}
+	_, err := e.s.Login(t.Context(), byOperator, session.Login{User: "ada", Trusted: true, Policy: "forum"})
+	if session.CodeOf(err) != session.CodeInvalid || !strings.Contains(err.Error(), "no timeout") {
+		t.Errorf("a login: got %v, want a rejection of the policy", err)
+	}
+	hour := session.PolicyChange{IdleTimeout: new(time.Hour)}
+	if _, err := e.s.PatchPolicy(t.Context(), byOperator, "forum", hour); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.s.PatchPolicy(t.Context(), byOperator, "forum", none); session.CodeOf(err) != session.CodeInvalid {
+		t.Errorf("without an application: got %v, want the timeout to stay", err)
+	}
+	e.applicationKey(session.Application{Name: "forum", Policy: "forum"})
+	if _, err := e.s.PatchPolicy(t.Context(), byOperator, "forum", none); err != nil {
+		t.Errorf("with an application: %v", err)
+	}
+}

@@ -439,7 +439,7 @@ func TestLoad_Errors(t *testing.T) {
 		},
 		{
 			name: "policy without end",
-			yaml: "policies:\n  a: {idle_timeout_s: 0, absolute_lifetime_s: 0}",
+			yaml: "policies:\n  default: {idle_timeout_s: 0, absolute_lifetime_s: 0}",
 			want: []string{"would never end"},
 		},
 		{

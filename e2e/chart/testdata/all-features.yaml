@@ -20,7 +20,7 @@ backup: {enabled: true}
 service: {type: LoadBalancer, annotations: {example.com/internal: "true"}}
 config:
   api: {console: true, max_connections: 1000000, listen: "127.0.0.1:1"}
-  policies: {forum: {preset: application, idle_timeout_s: 1800}}
+  policies: {forum: {preset: application}}
 nodeSelector: {disk: ssd}
 tolerations: [{key: dedicated, operator: Exists}]
 podAnnotations: {example.com/team: identity}
