@@ -390,8 +390,10 @@ func TestOperations_RejectInvalidValues(t *testing.T) {
 			field: "touch_window_s",
 		},
 		{
-			name:  "endless session",
-			r:     request{method: "PUT", target: "/v1/policies/default", body: `{"idle_timeout_s":0,"absolute_lifetime_s":0}`},
+			name: "endless session",
+			r: request{
+				method: "PUT", target: "/v1/policies/default", body: `{"idle_timeout_s":0,"absolute_lifetime_s":0}`,
+			},
 			field: "idle_timeout_s",
 		},
 		{

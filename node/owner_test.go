@@ -158,6 +158,9 @@ func TestNodeLocalSessions_AllKeyKinds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withNodeLocalSessions)
 	for _, name := range contract.PresetNames() {
+		if name == contract.PresetApplication { // it has no timeout, so it admits no login
+			continue
+		}
 		call := with(c.loginAt(1, session.Login{User: "ann", Policy: name}).Key)
 		call.Audience = contract.PolicyAudience(name)
 		c.wantCallValidAt("a key of the policy "+name, call, 1)
