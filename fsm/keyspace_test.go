@@ -23,7 +23,8 @@ import (
 // randomOperation gives each key a random class, as if the application's patterns kept changing.
 func randomOperation(g keyspacetest.Generator, commands []*keyspace.Command) *fsmpb.Operation {
 	command := commands[g.IntN(len(commands))]
-	if !keyspacetest.HasSyntax(command.Name) || (strings.HasPrefix(command.Name, "flush") && g.IntN(4) > 0) {
+	fillsQuota := g.IntN(20) == 0 || (strings.HasPrefix(command.Name, "flush") && g.IntN(4) > 0)
+	if fillsQuota || !keyspacetest.HasSyntax(command.Name) {
 		return setText(g.IntN(100), strings.Repeat("x", g.IntN(20_000)), "")
 	}
 	args := g.Command(command.Name)[1:]

@@ -31,11 +31,20 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkKeepsTimeout(old, p); err != nil {
+		return err
+	}
+	return s.storePolicy(old, p, r)
+}
+
+// checkKeepsTimeout rejects the removal of a policy's last timeout, unless the policy is for applications. old is nil
+// for a new policy.
+func (s *state) checkKeepsTimeout(old *policy, p session.Policy) *session.Error {
 	isForApplications := p.Name == contract.PresetApplication || s.applications.UsesPolicy(p.Name)
 	if old != nil && old.HasTimeout() && !p.HasTimeout() && !isForApplications {
 		return contract.ErrPolicyNeedsTimeout()
 	}
-	return s.storePolicy(old, p, r)
+	return nil
 }
 
 // storePolicy creates or updates a policy that has been validated.

@@ -27,6 +27,9 @@ func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bo
 			if now == nil {
 				return contract.ErrNoSuchPolicy()
 			}
+			if err := s.checkKeepsTimeout(now, p); err != nil {
+				return err
+			}
 			next := *now // change does not write to shared memory
 			if !next.updateTimeouts(p, max(s.ClockMS, nowMS)) {
 				return errTooManyLifetimeChanges()

@@ -76,3 +76,14 @@ func deadlines(m *fsm.Machine, policy string) map[session.ID]int64 {
 	}
 	return out
 }
+
+func TestPreviewPolicy_RejectsRemovalOfLastTimeout(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(putPolicy(timers("web", 1_800_000, 0, 0)))
+	p, _ := l.m.Policy("web")
+	p.IdleTimeout = 0
+	if _, err := l.m.PreviewPolicy(p, l.clock, func() bool { return true }); session.CodeOf(err) != session.CodeInvalid {
+		t.Errorf("got %v, want the rejection that the change would get", err)
+	}
+}
