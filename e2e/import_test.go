@@ -308,7 +308,7 @@ func TestImport_SkipsRejectedSessions(t *testing.T) {
 	large := annsSession(strings.Repeat("x", 1<<20))
 	r.do(r.old, "MSET", sessionPrefix+"ann", annsSession("one"), sessionPrefix+"bob", bob, sessionPrefix+"large", large,
 		sessionPrefix+"too-large", strings.Repeat("x", 5<<20))
-	r.runImport("2 imported", "1 skipped: larger", "1 skipped: rejected by Hydrastore: NOPERM")
+	r.runImport("2 imported", "1 skipped: the value or the name", "1 skipped: rejected by Hydrastore: NOPERM")
 	r.wantValue(sessionPrefix+"ann", annsSession("one"))
 	r.wantValue(sessionPrefix+"large", large)
 	r.wantValue(sessionPrefix+"bob", "")
