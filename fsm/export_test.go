@@ -433,6 +433,9 @@ func shiftedBy(s fsm.ExportedSession, ms int64) fsm.ExportedSession {
 	for _, k := range s.Retired {
 		add(&k.GraceMs)
 	}
+	if s.Value.GetAccessMs() != 0 {
+		s.Value.AccessMs += ms
+	}
 	return s
 }
 
