@@ -29,8 +29,8 @@ const (
 	atMillis  expiryFormat = "pxat"
 )
 
-// timeOriginAndUnitMS returns the time from which the expiry format counts (now, or the wall clock's Unix epoch) and the
-// length of its unit, both in milliseconds.
+// timeOriginAndUnitMS returns the time from which the expiry format counts (now, or the wall clock's Unix epoch) and
+// the length of its unit, both in milliseconds.
 func (f expiryFormat) timeOriginAndUnitMS(tx Tx) (origin, unit int64) {
 	origin = -tx.WallOffset()
 	if f == inSeconds || f == inMillis {
