@@ -69,17 +69,17 @@ func TestYield_LeaderIsSlowOrStuck(t *testing.T) {
 	}
 }
 
-// proposeWhileLeading keeps one entry in flight.
+// proposeWhileLeading keeps one entry in flight in every term that n leads. Only work shows that a leader is slow, and
+// a node that has lost its leadership may win the next election.
 func proposeWhileLeading(ctx context.Context, n *node) {
-	for {
-		p := n.Propose(number(2))
-		select {
-		case <-p.Done():
-		case <-ctx.Done():
-			return
+	for ctx.Err() == nil {
+		leadership, changed := n.Leadership()
+		if leadership.Self {
+			changed = n.Propose(number(2)).Done()
 		}
-		if p.Err() != nil {
-			return
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
 }
