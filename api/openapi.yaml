@@ -196,12 +196,19 @@ paths:
             Maximum age of `auth_time`, in seconds. If the authentication is older, the response is 401 `reauthenticate`
             and the request does not count as a use.
           schema: {type: number, format: double, minimum: 0.001, maximum: 315360000}
+        - name: second_factor
+          in: query
+          description: |
+            `true` requires that the authentication at `auth_time` included a second factor. Otherwise the response is
+            401 `reauthenticate`, or 403 if the user has no second factor.
+          schema: {type: boolean}
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
         "200": {$ref: "#/components/responses/CheckedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
@@ -260,6 +267,12 @@ paths:
             Maximum age of `auth_time`, in seconds. If the authentication is older, the user is treated as not logged
             in.
           schema: {type: number, format: double, minimum: 0.001, maximum: 315360000}
+        - name: second_factor
+          in: query
+          description: |
+            `true` requires that the authentication included a second factor. Otherwise the user must log in again, or
+            gets 403 without an enrolled factor.
+          schema: {type: boolean}
         - name: redirect
           in: query
           description: |
@@ -1990,7 +2003,8 @@ components:
         `Hydrastore-Session` or a password login that names the client. The user may still be logged in. The service
         should obtain a new key and retry.
 
-        `reauthenticate`: the key is valid, but the authentication is older than `max_auth_age`.
+        `reauthenticate`: the key is valid, but the authentication is older than `max_auth_age` or lacks a
+        second factor.
       headers:
         WWW-Authenticate:
           description: "`Bearer`."
@@ -2276,6 +2290,9 @@ components:
           type: array
           items: {$ref: "#/components/schemas/Method"}
           description: The authentication methods used since login.
+        second_factor:
+          type: boolean
+          description: True if the authentication at `auth_time` included a second factor. Absent otherwise.
         application:
           type: string
           description: The application that stores the session over the Redis protocol. Absent for other sessions.

@@ -133,3 +133,43 @@ func TestSecondFactor_NoLoginPathAvoidsIt(t *testing.T) {
 		})
 	}
 }
+
+func TestSecondFactor_ChecksCanDemandIt(t *testing.T) {
+	t.Parallel()
+	f := newAccessFixture(t, false)
+	f.service.AddUser(t, "ada", password)
+	f.service.AddUser(t, "bob", password)
+	e := nodetest.EnrollTOTP(t, f.service, "ada", password)
+	logIn := func(l session.Login) session.Key {
+		l.Site = "example.com"
+		return must(f.service.Login(t.Context(), contract.Call{Operator: l.Trusted}, l))(t).Key
+	}
+	proof := session.SecondFactorProof{Code: e.RecoveryCodes[0]}
+	for name, c := range map[string]struct {
+		key      session.Key
+		status   int
+		location string
+	}{
+		"with a code":   {logIn(session.Login{User: "ada", Password: password, SecondFactor: proof}), http.StatusOK, ""},
+		"trusted login": {logIn(session.Login{User: "ada", Trusted: true}), http.StatusUnauthorized, "login?max_auth_age="},
+		"not enrolled":  {logIn(session.Login{User: "bob", Password: password}), http.StatusForbidden, ""},
+	} {
+		get := func(target string) *httptest.ResponseRecorder {
+			r, w := httptest.NewRequest(http.MethodGet, target, nil), httptest.NewRecorder()
+			r.Header.Set("Cookie", "__Host-sid="+c.key.Reveal())
+			r.Header.Set("Sec-Fetch-Mode", "navigate")
+			r.Header.Set("Accept", "text/html")
+			f.server.Handler(false).ServeHTTP(w, r)
+			return w
+		}
+		checked := get("/v1/session?second_factor=true")
+		hasFact := strings.Contains(checked.Body.String(), `"second_factor":true`)
+		if checked.Code != c.status || hasFact != (c.status == http.StatusOK) {
+			t.Errorf("%s: the check returned %d %s, want %d", name, checked.Code, checked.Body, c.status)
+		}
+		forwarded := get("/v1/forward-auth?second_factor=true&status=200&login=/login")
+		if got := forwarded.Header().Get("Location"); forwarded.Code != c.status || !strings.Contains(got, c.location) {
+			t.Errorf("%s: forward auth returned %d %q, want %d %q", name, forwarded.Code, got, c.status, c.location)
+		}
+	}
+}

@@ -44,6 +44,10 @@ func MaxAuthAge(d time.Duration) Option {
 	return func(r *request) { r.setQuery("max_auth_age", apiv1.Seconds(d).String()) }
 }
 
+// SecondFactor makes Check fail unless the user's last authentication included a second factor: with
+// session.CodeReauthenticate, or session.CodeForbidden if the user has none.
+func SecondFactor() Option { return func(r *request) { r.setQuery("second_factor", "true") } }
+
 // IfMatch applies a write only if version is current; otherwise it fails with session.CodeVersionMismatch.
 func IfMatch(version uint64) Option {
 	return func(r *request) {

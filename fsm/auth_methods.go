@@ -8,12 +8,15 @@ const (
 	methodDelegation // a delegated session; excludes all other methods
 	methodOIDC       // a login through an identity provider; excludes all other methods
 
-	// confinedToPolicy is no method, but is stored with them: see SessionRecord.Confined.
-	confinedToPolicy = 1 << 7
+	// These are no methods, but are stored with them.
+	withSecondFactor = 1 << 6 // see SessionRecord.SecondFactor
+	confinedToPolicy = 1 << 7 // see SessionRecord.Confined
 )
 
-// authMethods returns the session's methods without confinedToPolicy.
-func (r *sessionRec) authMethods() uint8 { return r.methods &^ confinedToPolicy }
+// authMethods returns the session's methods without the other bits.
+func (r *sessionRec) authMethods() uint8 { return r.methods &^ (withSecondFactor | confinedToPolicy) }
+
+func (r *sessionRec) hasSecondFactor() bool { return r.methods&withSecondFactor != 0 }
 
 func passwordAuthMethod(external bool) uint8 {
 	if external {

@@ -12,7 +12,7 @@ import (
 )
 
 // isDelegated reports whether the session was created by another session of its user, its parent.
-func (r *sessionRec) isDelegated() bool { return r.methods == methodDelegation }
+func (r *sessionRec) isDelegated() bool { return r.authMethods() == methodDelegation }
 
 // parentOf returns the parent of a delegated session. The parent is always removed after its delegated sessions.
 func (ss *sessionTable) parentOf(r *sessionRec) sessionSlot {
@@ -95,6 +95,8 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent sessionSlot) *s
 		return errMissingRole() // an application key grants only keyspace access
 	case rec.requiresDeviceBinding():
 		return errDeviceProofRequired() // a stolen cookie would yield a key that needs no device
+	case s.lacksRequiredSecondFactor(rec):
+		return contract.ErrSessionLacksSecondFactor()
 	case roles&^impliedRoles(s.effectiveRoles(rec)) != 0:
 		return errDelegatedRoleNotHeld()
 	case c.Site != "" && (!isAtSite || rec.isPermanent()):
@@ -122,6 +124,7 @@ func (s *state) createDelegatedSession(
 	rec.userAgent = s.arena.Put([]byte(c.UserAgent))
 	roles, _ := roleSets.toBitmask(c.Roles)
 	rec.roles, rec.methods = cmp.Or(roles, s.effectiveRoles(&parentRec)), methodDelegation
+	setFlag(&rec.methods, withSecondFactor, parentRec.hasSecondFactor()) // a copy, like the authentication time
 	rec.flags = sessionHasRelations | parentRec.flags&(sessionPermanent|sessionAddressBound|sessionNodeLocal)
 	copy(rec.address[:], c.Address)
 	x := optionalFields{node: s.sessions.optionalFieldsOf(&parentRec).node}
@@ -143,7 +146,9 @@ func (s *state) createDelegatedSession(
 	// A copy, so that a thief who has delegated does not gain the user's later reauthentications.
 	s.sessions.setKeyHistory(slot, &keyHistory{authMS: min(s.sessions.lastAuthMS(&parentRec), s.ClockMS)})
 	s.activity.CountLogin()
-	s.emitSessionEvent(slot, Event{Kind: EventLogin, Method: "delegation", UserAgent: c.UserAgent})
+	s.emitSessionEvent(slot, Event{
+		Kind: EventLogin, Method: "delegation", SecondFactor: rec.hasSecondFactor(), UserAgent: c.UserAgent,
+	})
 	return slot
 }
 

@@ -78,7 +78,10 @@ type Event struct {
 
 	// The authentication method of a login or reauthentication: "password", "directory", "oidc", "trusted", "application"
 	// if an application's session value names the user, or "delegation" for a delegated session.
-	Method    string
+	Method string
+	// SecondFactor reports that the login or reauthentication included a second factor.
+	SecondFactor bool
+
 	Label     string          // the user's name for the session
 	Parent    session.ID      // of a delegated session
 	Cause     SessionEndCause // why the session or sessions ended

@@ -28,7 +28,7 @@ func goldenMigration() []goldenStep {
 		KeyHash: bytesOf(keyOf(1)),
 		Id:      bytesOf(idOf(1)), User: "ann", Policy: "web", Number: 3, CreatedMs: start - 5_000_000,
 		LastUseMs: start - 2000, LastActivityMs: start - 3000,
-		AuthMs: start - 4000, IdleMs: ptr(int64(900_000)), WindowMs: 20_000, BindAddress: true,
+		AuthMs: start - 4000, IdleMs: ptr(int64(900_000)), WindowMs: 20_000, BindAddress: true, SecondFactor: true,
 		Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{
 			fsmpb.Method_METHOD_PASSWORD,

@@ -135,6 +135,7 @@ func goldenSteps() []goldenStep {
 	}
 	external.Reauthentication.Claims = &fsmpb.Claims{Email: "xan@example.org", Groups: []string{"hr"}, ExpiryMs: start}
 	withPassword.Address, withPassword.Reauthentication = goldenAddress(1), &fsmpb.Reauthentication{UserVersion: 11}
+	withPassword.Reauthentication.SecondFactor, password.SecondFactor = true, true
 	over := trustedLogin(30, "zoë")
 	over.Replaces, over.Address = bytesOf(keyOf(43)), goldenAddress(2)
 	tookAlong := trustedLogin(62, "zoë")

@@ -72,6 +72,9 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 		err = s.choosePolicy(c, by, &l)
 	}
 	if err == nil {
+		err = s.checkProviderSecondFactor(c, &l)
+	}
+	if err == nil {
 		err = s.applyLoginOptions(c, by, &l)
 	}
 	if err == nil && !l.writer && l.method != methodOIDC && len(c.SubjectHash) > 0 {
@@ -87,7 +90,7 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 		return err
 	}
 	if l.idempotency != nil {
-		if err := s.replayLogin(&l, c.Address, r); err != nil {
+		if err := s.replayLogin(c, &l, r); err != nil {
 			return err
 		}
 		if r.Repeated {
@@ -190,6 +193,7 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sess
 	rec.key, rec.id = l.key, l.id
 	rec.address = l.address
 	rec.roles, rec.methods = l.roles, l.method
+	setFlag(&rec.methods, withSecondFactor, c.SecondFactor)
 	rec.flags = l.flags
 	rec.attributes = s.arena.Put(l.attributes)
 	rec.userAgent = s.arena.Put([]byte(c.UserAgent))

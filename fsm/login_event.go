@@ -44,7 +44,7 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 	}
 	made := s.sessions.at(s.resultSlot)
 	e.Session, e.Number = made.id, made.number
-	e.Permanent = made.isPermanent()
+	e.Permanent, e.SecondFactor = made.isPermanent(), made.hasSecondFactor()
 	e.Policy, e.UserAgent = s.policies.at(made.policy).Name, string(s.arena.Get(made.userAgent))
 	if !c.Trusted {
 		s.events.actor = Actor{User: e.User, Session: e.Session, Address: e.Address}

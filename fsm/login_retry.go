@@ -8,7 +8,7 @@ import (
 
 // replayLogin answers a repeated request with the session that the first one created, under the new key, and sets
 // r.Repeated. It does nothing if the request is new or its session has ended.
-func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *session.Error {
+func (s *state) replayLogin(c *fsmpb.CreateSession, l *loginRequest, r *fsmpb.Result) *session.Error {
 	first, found := s.idempotency.Get(l.idempotency)
 	if !found {
 		return nil
@@ -24,7 +24,10 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 	if l.method&methodService != 0 && s.sessions.at(slot).methods&(methodPassword|methodDirectory) != 0 {
 		return contract.ErrIdempotencyKeyReused() // the service must not gain the user's later reauthentication
 	}
-	if !s.allowsAddress(slot, address) {
+	if s.sessions.at(slot).hasSecondFactor() && !c.SecondFactor {
+		return contract.ErrIdempotencyKeyReused() // the password alone must not gain a session that has a second factor
+	}
+	if !s.allowsAddress(slot, c.Address) {
 		// Otherwise the new key would be invalid at the caller's address, the first key would be lost, and the session would
 		// record a use from a wrong address.
 		return errLoginRetryFromOtherAddress()

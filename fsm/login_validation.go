@@ -49,6 +49,7 @@ func validateLogin(c *fsmpb.CreateSession) *session.Error {
 		check.That("key_format", keyFormats.decode(c.KeyFormat) != "", "is unknown"),
 		check.That("trusted", !c.Trusted || c.Caller != nil, "requires a caller"),
 		check.That("trusted", !c.Trusted || (c.UserVersion == 0 && c.External == nil), "excludes user_version and external"),
+		check.That("trusted", !c.Trusted || !c.SecondFactor, "excludes second_factor"),
 		check.That("writes_local", !c.WritesLocal || c.AttributesLocal, "requires attributes_local"),
 		check.OptionalLen("replaces", c.Replaces, len(session.KeyHash{})),
 		check.OptionalLen("carried_digest", c.CarriedDigest, sha256.Size),

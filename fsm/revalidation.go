@@ -13,7 +13,7 @@ import (
 
 // isFromProvider reports whether the session's user logged in through an identity provider. Such a session has claims,
 // and ends when they expire.
-func (r *sessionRec) isFromProvider() bool { return r.methods == methodOIDC }
+func (r *sessionRec) isFromProvider() bool { return r.authMethods() == methodOIDC }
 
 // checkProviderSession validates m, which may be nil.
 func checkProviderSession(m *fsmpb.ProviderSession) *session.Error {

@@ -91,18 +91,26 @@ func (s *state) retainedRoles(r *sessionRec) uint8 {
 }
 
 // rolesAfterRotation returns the roles that a rotation would give the session. A session authenticated only by trusted
-// logins gains none, so a service cannot obtain an admin session by logging a user in before a promotion.
-func (us *userTable) rolesAfterRotation(r *sessionRec) uint8 {
-	u := us.at(r.user)
+// logins gains none, so a service cannot obtain an admin session by logging a user in before a promotion. Nor
+// does a session without a second factor, if a login of its user would need one.
+func (s *state) rolesAfterRotation(r *sessionRec) uint8 {
+	u := s.users.at(r.user)
 	if !u.hasAccount() || r.authMethods() == methodService || r.isDelegated() || r.isFromProvider() {
 		return r.roles
+	}
+	if u.roles == r.roles {
+		return r.roles
+	}
+	predatesEnrollment := u.secondFactors != 0 && !r.hasSecondFactor()
+	if predatesEnrollment || s.lacksRequiredSecondFactor(r) {
+		return commonRoles(r.roles, u.roles)
 	}
 	return u.roles
 }
 
 // rotationGainsRights reports whether a rotation would give the session additional rights.
-func (us *userTable) rotationGainsRights(r *sessionRec) bool {
-	return impliedRoles(us.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
+func (s *state) rotationGainsRights(r *sessionRec) bool {
+	return impliedRoles(s.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
 }
 
 // RolesWithScope returns the roles that grant all of needed, for a command's caller. The result must not be modified.

@@ -18,6 +18,7 @@ type rotationRequest struct {
 	device        bool          // requested by the session's device
 	externalRoles uint8         // from an external authenticator; 0 = none was used
 	methods       uint8         // of the reauthentication; 0 = plain rotation
+	secondFactor  bool          // of the reauthentication
 	claims        sessionClaims // from an external authenticator
 }
 
@@ -74,10 +75,11 @@ func (rot *rotationRequest) parseReauthentication(a *fsmpb.Reauthentication, has
 		rot.methods = methodService
 		return cmp.Or(
 			check.That("trusted", hasCaller, "requires a caller"),
+			check.That("trusted", !a.SecondFactor, "excludes second_factor"),
 			check.That("trusted", a.UserVersion == 0 && !a.External, "excludes user_version and external"),
 		)
 	}
-	rot.methods = passwordAuthMethod(a.External)
+	rot.methods, rot.secondFactor = passwordAuthMethod(a.External), a.SecondFactor
 	if !a.External {
 		return nil
 	}
@@ -139,7 +141,7 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 // raises the session's privileges, which an earlier thief of the key must not gain.
 func (s *state) rotationGraceMS(slot sessionSlot, rot *rotationRequest) int64 {
 	rec := s.sessions.at(slot)
-	if rot.methods != 0 || s.users.rotationGainsRights(rec) {
+	if rot.methods != 0 || s.rotationGainsRights(rec) {
 		return 0
 	}
 	if rot.device { // the browser may miss the new key and keep its cookie
@@ -171,7 +173,10 @@ func (s *state) rotateKey(slot sessionSlot, rot *rotationRequest) {
 	s.sessions.byRetired.Insert(s.Hasher.HashRandomBytes(old.hash[:]), slot)
 	rec := s.sessions.mutable(slot)
 	rec.methods |= rot.methods
-	rec.roles = s.users.rolesAfterRotation(rec)
+	if rot.methods != 0 {
+		setFlag(&rec.methods, withSecondFactor, rot.secondFactor)
+	}
+	rec.roles = s.rolesAfterRotation(rec)
 	if rot.externalRoles != 0 && !s.users.hasAccount(rec.user) {
 		rec.roles = rot.externalRoles
 	}
@@ -208,7 +213,7 @@ func (s *state) emitRotationEvent(slot sessionSlot, rot *rotationRequest) {
 	case rot.methods&methodService != 0:
 		kind, method = EventReauthenticated, "trusted"
 	}
-	s.emitSessionEvent(slot, Event{Kind: kind, Method: method})
+	s.emitSessionEvent(slot, Event{Kind: kind, Method: method, SecondFactor: rot.secondFactor})
 }
 
 // errCannotReauthenticateProviderSession rejects a password for a session from an identity provider.

@@ -28,7 +28,7 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		Attributes: attrs.Blob(e.blob(r.attributes)).Proto(), AttributesVersion: r.attributesVersion,
 		Audience: string(relations.audience), Label: relations.label, Parent: bytesOrNil(relations.parent),
 		SubjectHash: bytesOrNil(relations.subject), SidHash: bytesOrNil(relations.sid),
-		Claims: relations.claims.toProto(),
+		Claims: relations.claims.toProto(), SecondFactor: r.hasSecondFactor(),
 	}
 	if r.isFromProvider() {
 		claims := relations.claims
@@ -154,6 +154,7 @@ func (n *decodedSession) decodeRights(m *fsmpb.StoredSession) *session.Error {
 	methods, known := methodSets.toBitmask(m.Methods)
 	n.rec.roles, n.rec.methods = roles, methods
 	setFlag(&n.rec.methods, confinedToPolicy, m.Confined)
+	setFlag(&n.rec.methods, withSecondFactor, m.SecondFactor)
 	isExclusive := methods&(methodDelegation|methodOIDC) != 0
 	return cmp.Or(
 		rolesErr,

@@ -21,6 +21,7 @@ type SessionRecord struct {
 	// the client should rotate its key: the user's roles changed, or the presented key was already replaced
 	Rotate           bool
 	AuthMS           int64 // when the user last authenticated
+	SecondFactor     bool  // that authentication included a second factor
 	Methods          []session.Method
 	Policy           string
 	CreatedMS        int64
@@ -86,12 +87,13 @@ func (s *state) sessionRecordWithUser(slot sessionSlot, user string) SessionReco
 	out := SessionRecord{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
 
-		Roles:    roleSets.domain[s.effectiveRoles(r)],
-		Methods:  methodSets.domain[login.authMethods()],
-		AuthMS:   s.sessions.lastAuthMS(r),
-		Confined: root.methods&confinedToPolicy != 0,
+		Roles:        roleSets.domain[s.effectiveRoles(r)],
+		Methods:      methodSets.domain[login.authMethods()],
+		AuthMS:       s.sessions.lastAuthMS(r),
+		SecondFactor: r.hasSecondFactor(),
+		Confined:     root.methods&confinedToPolicy != 0,
 		// a device rotates its session by itself
-		Rotate: r.roles != s.users.rolesAfterRotation(r) && !r.requiresDeviceBinding(),
+		Rotate: r.roles != s.rolesAfterRotation(r) && !r.requiresDeviceBinding(),
 
 		CreatedMS:        r.createdMS,
 		LastUseMS:        login.lastUseMS,
@@ -159,7 +161,7 @@ func (s *state) setSessionResult(slot sessionSlot, user string, out *fsmpb.Resul
 		AttributesWrite: attributesWriters.encode(&r.AttributesWrite), AttributesLocal: r.AttributesLocal,
 		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
 		UserAgent: r.UserAgent, Label: r.Label, Parent: bytesOrNil(r.Parent), Audience: string(r.Audience),
-		Email: r.Info.Email, Groups: r.Info.Groups, GroupsExpiryMs: r.GroupsExpiryMS,
+		Email: r.Info.Email, Groups: r.Info.Groups, GroupsExpiryMs: r.GroupsExpiryMS, SecondFactor: r.SecondFactor,
 	}}
 	p.state.Id = p.id[:]
 	if r.Address.IsValid() {
@@ -184,7 +186,7 @@ func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 		AttributesWrite: attributesWriters.decode(m.AttributesWrite), AttributesLocal: m.AttributesLocal,
 		AttributesVersion: m.AttributesVersion, Address: parseAddress(m.Address), UserAgent: m.UserAgent, Label: m.Label,
 		Info: session.UserInfo{Email: m.Email, Groups: m.Groups}, GroupsExpiryMS: m.GroupsExpiryMs,
-		Audience: session.Audience(m.Audience),
+		Audience: session.Audience(m.Audience), SecondFactor: m.SecondFactor,
 	}
 	copy(r.ID[:], m.Id)
 	copy(r.Parent[:], m.Parent)

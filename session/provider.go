@@ -13,6 +13,7 @@ type ProviderGrant struct {
 type ProviderLogin struct {
 	ProviderGrant
 	AuthAge      time.Duration // since the user authenticated at the provider
+	SecondFactor bool          // the provider reports a second factor; a policy that requires one rejects other logins
 	RefreshToken []byte        // encrypted by the caller; empty = none
 	RevalidateIn time.Duration // until the session is first due
 }

@@ -25,6 +25,8 @@ type Session struct {
 	AttributesVersion uint64    // log index of the last change of the attributes
 	AuthTime          time.Time // when the user last authenticated
 	Methods           []Method  // authentication methods, sorted
+	// SecondFactor reports that the authentication at AuthTime included a second factor. A trusted login has none.
+	SecondFactor bool
 	// Application is the application that stores the session over the Redis protocol; "" = none. The session's value is in
 	// the application's own format and is not exposed here.
 	Application string

@@ -1294,6 +1294,9 @@ type Session struct {
 	// touch resets it.
 	Prompt bool `json:"prompt"`
 
+	// SecondFactor True if the authentication at `auth_time` included a second factor. Absent otherwise.
+	SecondFactor bool `json:"second_factor,omitempty,omitzero"`
+
 	// User Empty for an anonymous session.
 	User string `json:"user"`
 
@@ -1726,6 +1729,10 @@ type ForwardAuthParams struct {
 	// in.
 	MaxAuthAge Seconds `form:"max_auth_age,omitempty" json:"max_auth_age,omitempty,omitzero"`
 
+	// SecondFactor `true` requires that the authentication included a second factor. Otherwise the user must log in again, or
+	// gets 403 without an enrolled factor.
+	SecondFactor bool `form:"second_factor,omitempty" json:"second_factor,omitempty,omitzero"`
+
 	// Redirect `true` redirects browsers to the `login` page instead of returning 401. Without `login`, it also redirects
 	// them to Hydrastore's page "Access denied" instead of returning 403. Requests from scripts are never
 	// redirected. Do not use it with nginx, which turns a redirect into a 500.
@@ -1824,6 +1831,10 @@ type CheckParams struct {
 	// MaxAuthAge Maximum age of `auth_time`, in seconds. If the authentication is older, the response is 401 `reauthenticate`
 	// and the request does not count as a use.
 	MaxAuthAge Seconds `form:"max_auth_age,omitempty" json:"max_auth_age,omitempty,omitzero"`
+
+	// SecondFactor `true` requires that the authentication at `auth_time` included a second factor. Otherwise the response is
+	// 401 `reauthenticate`, or 403 if the user has no second factor.
+	SecondFactor bool `form:"second_factor,omitempty" json:"second_factor,omitempty,omitzero"`
 
 	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`

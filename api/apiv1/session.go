@@ -14,7 +14,7 @@ func FromSession(s session.Session) Session {
 		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: idleTimeoutSeconds(&s), Permanent: s.Permanent, Prompt: s.Prompt,
 		ClientIP: s.ClientAddress, UserAgent: s.UserAgent, AttributesVersion: s.AttributesVersion,
 		Application: s.Application, Anonymous: s.Anonymous, Label: s.Label, ParentID: s.Parent, DeviceBound: s.DeviceBound,
-		Audience: string(s.Audience),
+		Audience: string(s.Audience), SecondFactor: s.SecondFactor,
 	}
 }
 
@@ -33,7 +33,7 @@ func (m Session) toDomain() session.Session {
 		AuthTime: time.Time(m.AuthTime), IdleTimeout: max(0, time.Duration(m.IdleTimeoutS)), Permanent: m.Permanent,
 		Prompt: m.Prompt, ClientAddress: m.ClientIP, UserAgent: m.UserAgent, AttributesVersion: m.AttributesVersion,
 		Application: m.Application, Anonymous: m.Anonymous, Label: m.Label, Parent: m.ParentID, DeviceBound: m.DeviceBound,
-		Audience: session.Audience(m.Audience),
+		Audience: session.Audience(m.Audience), SecondFactor: m.SecondFactor,
 	}
 }
 

@@ -38,6 +38,9 @@ func (c *console) showSession(ctx context.Context, req *adminRequest) (any, erro
 	for _, m := range found.Methods {
 		view.LoginMethods = append(view.LoginMethods, describeMethod(m))
 	}
+	if found.SecondFactor {
+		view.LoginMethods = append(view.LoginMethods, "second factor")
+	}
 	policy, err := c.service.GetPolicy(ctx, req.Call, found.Policy)
 	view.Timeouts = policy.Policy
 	if err == nil && !found.Anonymous {

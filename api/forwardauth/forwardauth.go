@@ -4,6 +4,7 @@ package forwardauth
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -60,7 +61,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	if err := validateRequest(c.Request(), p); err != nil {
 		return err
 	}
-	checked, err := h.checkCookieOrBearer(c.Request(), time.Duration(p.MaxAuthAge))
+	checked, err := h.checkCookieOrBearer(c.Request(), p)
 	if err == nil {
 		err = authorize(&checked, p)
 	}
@@ -68,7 +69,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 		if allowsAnonymous(c.Request(), p, session.CodeOf(err)) {
 			return h.allow(c, p, &session.CheckResult{})
 		}
-		if location, wanted := h.redirectURL(c.Request(), p, session.CodeOf(err), forbiddenPage); wanted {
+		if location, wanted := h.redirectURL(c.Request(), p, err, forbiddenPage); wanted {
 			c.Response().Header().Set(echo.HeaderLocation, location) // nginx builds the redirect from a 401 or 403
 			if p.Redirect {
 				return c.NoContent(http.StatusFound)
@@ -131,7 +132,7 @@ func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
 			return err
 		}
 	}
-	restricted := p.Group != "" || p.Role != "" || p.Policy != "" || p.MaxAuthAge != 0
+	restricted := p.Group != "" || p.Role != "" || p.Policy != "" || p.MaxAuthAge != 0 || p.SecondFactor
 	switch {
 	case p.Optional && restricted:
 		return session.Invalid("optional", "admits everyone, so it cannot be combined with a restriction")
@@ -156,9 +157,10 @@ func uriHasPath(uri, wantPath string) bool {
 // checkCookieOrBearer checks the session of a proxied request. The cookie comes first, because Authorization may hold a
 // token of the protected site that has the form of a session key. Cookies need no origin check, because the request
 // changes nothing.
-func (h *Handler) checkCookieOrBearer(r *http.Request, maxAuthAge time.Duration) (session.CheckResult, error) {
+func (h *Handler) checkCookieOrBearer(r *http.Request, p apiv1.ForwardAuthParams) (session.CheckResult, error) {
 	call := contract.Call{
-		Key: h.Cookies.SessionKey(r), Audience: session.SiteAudience(httpx.SiteHost(r)), MaxAuthAge: maxAuthAge,
+		Key: h.Cookies.SessionKey(r), Audience: session.SiteAudience(httpx.SiteHost(r)),
+		MaxAuthAge: time.Duration(p.MaxAuthAge), SecondFactor: p.SecondFactor,
 		Address: h.Addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
 	}
 	if h.AllowsSite != nil && !h.AllowsSite(call.Audience) {
@@ -177,9 +179,9 @@ func (h *Handler) checkCookieOrBearer(r *http.Request, maxAuthAge time.Duration)
 
 // redirectURL returns the redirect target for a browser navigation that requires a login or is forbidden.
 func (h *Handler) redirectURL(
-	r *http.Request, p apiv1.ForwardAuthParams, code session.Code, forbiddenPage string,
+	r *http.Request, p apiv1.ForwardAuthParams, rejection error, forbiddenPage string,
 ) (string, bool) {
-	page := ""
+	page, code := "", session.CodeOf(rejection)
 	switch code {
 	case session.CodeUnauthenticated, session.CodeReauthenticate:
 		page = p.Login
@@ -193,7 +195,9 @@ func (h *Handler) redirectURL(
 		return "", false // no redirect for a script's request: it would mistake the login page for the requested data
 	}
 	query := url.Values{}
-	if code == session.CodeReauthenticate && p.MaxAuthAge != 0 {
+	if errors.Is(rejection, contract.ErrSessionLacksSecondFactor()) {
+		query.Set("max_auth_age", apiv1.Seconds(time.Millisecond).String()) // a new authentication asks for the factor
+	} else if code == session.CodeReauthenticate && p.MaxAuthAge != 0 {
 		query.Set("max_auth_age", p.MaxAuthAge.String())
 	}
 	if back := returnPath(r); back != "" {

@@ -25,7 +25,7 @@ func (h *Handler) check(c echo.Context, call contract.Call, p apiv1.CheckParams)
 	default:
 		call.Consistency = contract.Linearizable // a touch needs the leader
 	}
-	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
+	call.MaxAuthAge, call.SecondFactor = time.Duration(p.MaxAuthAge), p.SecondFactor
 	checked, err := check(c.Request().Context(), call)
 	if err != nil {
 		return err

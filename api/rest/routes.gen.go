@@ -399,12 +399,13 @@ func (h *Handler) serveEvents(c echo.Context) error {
 
 // serveForwardAuth binds the parameters of GET /v1/forward-auth and calls its handler.
 func (h *Handler) serveForwardAuth(c echo.Context) error {
-	b := bind(c, "role", "group", "policy", "max_auth_age", "redirect", "login", "optional", "status")
+	b := bind(c, "role", "group", "policy", "max_auth_age", "second_factor", "redirect", "login", "optional", "status")
 	var p apiv1.ForwardAuthParams
 	queryString(&b, &p.Role, "role", "user", "service", "readonly", "helpdesk", "backup", "admin")
 	queryString(&b, &p.Group, "group")
 	queryString(&b, &p.Policy, "policy")
 	p.MaxAuthAge = b.querySeconds("max_auth_age", 0.001, 3.1536e+08)
+	p.SecondFactor = b.queryBoolean("second_factor")
 	p.Redirect = b.queryBoolean("redirect")
 	queryString(&b, &p.Login, "login")
 	p.Optional = b.queryBoolean("optional")
@@ -578,10 +579,11 @@ func (h *Handler) serveLogout(c echo.Context) error {
 
 // serveCheck binds the parameters of GET /v1/session and calls its handler.
 func (h *Handler) serveCheck(c echo.Context) error {
-	b := bind(c, "touch", "max_auth_age", "consistency", "min_index")
+	b := bind(c, "touch", "max_auth_age", "second_factor", "consistency", "min_index")
 	var p apiv1.CheckParams
 	p.Touch = b.queryOptionalBoolean("touch")
 	p.MaxAuthAge = b.querySeconds("max_auth_age", 0.001, 3.1536e+08)
+	p.SecondFactor = b.queryBoolean("second_factor")
 	queryString(&b, &p.Consistency, "consistency", "linearizable", "local")
 	queryString(&b, &p.MinIndex, "min_index")
 	p.HydrastoreSession = b.optionalHeader("Hydrastore-Session")

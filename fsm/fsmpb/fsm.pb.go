@@ -2231,6 +2231,9 @@ type CreateSession struct {
 	// unless it is an active session of that user.
 	RevokeId     []byte `protobuf:"bytes,160,opt,name=revoke_id,json=revokeId,proto3" json:"revoke_id,omitempty"`
 	PasswordOnly bool   `protobuf:"varint,185,opt,name=password_only,json=passwordOnly,proto3" json:"password_only,omitempty"` // the node found no second factors; conflict if the user has enrolled one since
+	// The node, or the identity provider, has verified a second factor. It excludes trusted. A login through a provider
+	// needs it if the policy requires a second factor (else forbidden).
+	SecondFactor bool `protobuf:"varint,186,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`
 	// The session.Audience of a site or of the console; "" = that of the policy.
 	Audience      string `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2477,6 +2480,13 @@ func (x *CreateSession) GetPasswordOnly() bool {
 	return false
 }
 
+func (x *CreateSession) GetSecondFactor() bool {
+	if x != nil {
+		return x.SecondFactor
+	}
+	return false
+}
+
 func (x *CreateSession) GetAudience() string {
 	if x != nil {
 		return x.Audience
@@ -2487,7 +2497,7 @@ func (x *CreateSession) GetAudience() string {
 // DelegateSession creates a delegated session and touches its parent, whose key is presented. It inherits the parent's
 // user, policy, audience, address binding, permanence and current authentication time, has no role that the parent
 // lacks, and ends with the parent at the latest. Session limits do not count it. conflict with field "label" if the
-// parent already has 64.
+// parent already has 64; reauthenticate if the parent lacks a second factor that a policy requires.
 type DelegateSession struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	KeyHash    []byte                 `protobuf:"bytes,1,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"` // of the parent
@@ -3816,11 +3826,12 @@ func (x *RotateSession) GetValidated() bool {
 // user_version, which must still be current (else conflict), or to a trusted service.
 type Reauthentication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Trusted       bool                   `protobuf:"varint,1,opt,name=trusted,proto3" json:"trusted,omitempty"`                            // the command's caller has authenticated the user
-	UserVersion   uint64                 `protobuf:"varint,2,opt,name=user_version,json=userVersion,proto3" json:"user_version,omitempty"` // 0 if trusted, or if the user has no account
-	External      bool                   `protobuf:"varint,3,opt,name=external,proto3" json:"external,omitempty"`                          // see ExternalLogin
-	Roles         *RoleList              `protobuf:"bytes,50,opt,name=roles,proto3" json:"roles,omitempty"`                                // if external: the session's new roles, if the user has no account; absent = role user
-	Claims        *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`                             // if external: the session's new claims; absent = none
+	Trusted       bool                   `protobuf:"varint,1,opt,name=trusted,proto3" json:"trusted,omitempty"`                                 // the command's caller has authenticated the user
+	UserVersion   uint64                 `protobuf:"varint,2,opt,name=user_version,json=userVersion,proto3" json:"user_version,omitempty"`      // 0 if trusted, or if the user has no account
+	External      bool                   `protobuf:"varint,3,opt,name=external,proto3" json:"external,omitempty"`                               // see ExternalLogin
+	Roles         *RoleList              `protobuf:"bytes,50,opt,name=roles,proto3" json:"roles,omitempty"`                                     // if external: the session's new roles, if the user has no account; absent = role user
+	Claims        *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`                                  // if external: the session's new claims; absent = none
+	SecondFactor  bool                   `protobuf:"varint,186,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"` // see CreateSession; it replaces the session's value
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3888,6 +3899,13 @@ func (x *Reauthentication) GetClaims() *Claims {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *Reauthentication) GetSecondFactor() bool {
+	if x != nil {
+		return x.SecondFactor
+	}
+	return false
 }
 
 // RevokeSession revokes one session. By key it never fails, and the count reports whether the session was active. By id
@@ -4939,7 +4957,7 @@ type PutPolicy struct {
 	SingleSession         *bool         `protobuf:"varint,34,opt,name=single_session,json=singleSession,proto3,oneof" json:"single_session,omitempty"`                           // a login revokes the user's other sessions under the policy
 	PermanentCounted      *bool         `protobuf:"varint,35,opt,name=permanent_counted,json=permanentCounted,proto3,oneof" json:"permanent_counted,omitempty"`                  // the limits include permanent sessions; false by default
 	DeviceBound           DeviceBinding `protobuf:"varint,140,opt,name=device_bound,json=deviceBound,proto3,enum=hydrastore.fsm.v1.DeviceBinding" json:"device_bound,omitempty"` // of new sessions
-	SecondFactorRequired  *bool         `protobuf:"varint,185,opt,name=second_factor_required,json=secondFactorRequired,proto3,oneof" json:"second_factor_required,omitempty"`   // of logins with a password; the node enforces it
+	SecondFactorRequired  *bool         `protobuf:"varint,185,opt,name=second_factor_required,json=secondFactorRequired,proto3,oneof" json:"second_factor_required,omitempty"`   // the node enforces it for logins with a password
 	TrustedLoginsExempt   *bool         `protobuf:"varint,186,opt,name=trusted_logins_exempt,json=trustedLoginsExempt,proto3,oneof" json:"trusted_logins_exempt,omitempty"`      // from second_factor_required, which otherwise rejects them (forbidden)
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
@@ -7373,12 +7391,13 @@ type StoredSession struct {
 	Label             string                 `protobuf:"bytes,130,opt,name=label,proto3" json:"label,omitempty"`
 	SubjectHash       []byte                 `protobuf:"bytes,131,opt,name=subject_hash,json=subjectHash,proto3" json:"subject_hash,omitempty"` // see CreateSession
 	SidHash           []byte                 `protobuf:"bytes,132,opt,name=sid_hash,json=sidHash,proto3" json:"sid_hash,omitempty"`
-	Parent            []byte                 `protobuf:"bytes,133,opt,name=parent,proto3" json:"parent,omitempty"`      // the id of a delegated session's parent, which precedes it
-	Device            *StoredDevice          `protobuf:"bytes,140,opt,name=device,proto3" json:"device,omitempty"`      // if the session is bound to a device, or must be
-	Claims            *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`      // optional; never in a delegated session
-	Audience          string                 `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`  // see CreateSession
-	Provider          *ProviderSession       `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`  // if and only if the method is METHOD_OIDC
-	Confined          bool                   `protobuf:"varint,201,opt,name=confined,proto3" json:"confined,omitempty"` // created by a service that is not an admin; only with METHOD_SERVICE
+	Parent            []byte                 `protobuf:"bytes,133,opt,name=parent,proto3" json:"parent,omitempty"`                                  // the id of a delegated session's parent, which precedes it
+	Device            *StoredDevice          `protobuf:"bytes,140,opt,name=device,proto3" json:"device,omitempty"`                                  // if the session is bound to a device, or must be
+	Claims            *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`                                  // optional; never in a delegated session
+	Audience          string                 `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`                              // see CreateSession
+	Provider          *ProviderSession       `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`                              // if and only if the method is METHOD_OIDC
+	Confined          bool                   `protobuf:"varint,201,opt,name=confined,proto3" json:"confined,omitempty"`                             // created by a service that is not an admin; only with METHOD_SERVICE
+	SecondFactor      bool                   `protobuf:"varint,186,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"` // the authentication at auth_ms included one
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -7626,6 +7645,13 @@ func (x *StoredSession) GetProvider() *ProviderSession {
 func (x *StoredSession) GetConfined() bool {
 	if x != nil {
 		return x.Confined
+	}
+	return false
+}
+
+func (x *StoredSession) GetSecondFactor() bool {
+	if x != nil {
+		return x.SecondFactor
 	}
 	return false
 }
@@ -9896,6 +9922,7 @@ type SessionState struct {
 	Email             string                 `protobuf:"bytes,170,opt,name=email,proto3" json:"email,omitempty"`
 	Groups            []string               `protobuf:"bytes,171,rep,name=groups,proto3" json:"groups,omitempty"`
 	GroupsExpiryMs    int64                  `protobuf:"varint,172,opt,name=groups_expiry_ms,json=groupsExpiryMs,proto3" json:"groups_expiry_ms,omitempty"`
+	SecondFactor      bool                   `protobuf:"varint,186,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`
 	Audience          string                 `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -10162,6 +10189,13 @@ func (x *SessionState) GetGroupsExpiryMs() int64 {
 	return 0
 }
 
+func (x *SessionState) GetSecondFactor() bool {
+	if x != nil {
+		return x.SecondFactor
+	}
+	return false
+}
+
 func (x *SessionState) GetAudience() string {
 	if x != nil {
 		return x.Audience
@@ -10281,7 +10315,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\vIdempotency\x12\x1d\n" +
 	"\n" +
 	"scope_hash\x18\x01 \x01(\fR\tscopeHash\x12\x1b\n" +
-	"\tbody_hash\x18\x02 \x01(\fR\bbodyHash\"\xaa\t\n" +
+	"\tbody_hash\x18\x02 \x01(\fR\bbodyHash\"\xd0\t\n" +
 	"\rCreateSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -10317,7 +10351,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\fsubject_hash\x18\x83\x01 \x01(\fR\vsubjectHash\x12\x1a\n" +
 	"\bsid_hash\x18\x84\x01 \x01(\fR\asidHash\x12\x1c\n" +
 	"\trevoke_id\x18\xa0\x01 \x01(\fR\brevokeId\x12$\n" +
-	"\rpassword_only\x18\xb9\x01 \x01(\bR\fpasswordOnly\x12\x1b\n" +
+	"\rpassword_only\x18\xb9\x01 \x01(\bR\fpasswordOnly\x12$\n" +
+	"\rsecond_factor\x18\xba\x01 \x01(\bR\fsecondFactor\x12\x1b\n" +
 	"\baudience\x18\xc8\x01 \x01(\tR\baudienceB\n" +
 	"\n" +
 	"\b_idle_ms\"\xeb\x02\n" +
@@ -10435,13 +10470,14 @@ const file_fsm_proto_rawDesc = "" +
 	"\x0esuccessor_hash\x18\x04 \x01(\fR\rsuccessorHash\x12)\n" +
 	"\x10sealed_successor\x18\x05 \x01(\fR\x0fsealedSuccessor\x12O\n" +
 	"\x10reauthentication\x18\x06 \x01(\v2#.hydrastore.fsm.v1.ReauthenticationR\x10reauthentication\x12\x1c\n" +
-	"\tvalidated\x18Z \x01(\bR\tvalidated\"\xd2\x01\n" +
+	"\tvalidated\x18Z \x01(\bR\tvalidated\"\xf8\x01\n" +
 	"\x10Reauthentication\x12\x18\n" +
 	"\atrusted\x18\x01 \x01(\bR\atrusted\x12!\n" +
 	"\fuser_version\x18\x02 \x01(\x04R\vuserVersion\x12\x1a\n" +
 	"\bexternal\x18\x03 \x01(\bR\bexternal\x121\n" +
 	"\x05roles\x182 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\x122\n" +
-	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\"\x87\x01\n" +
+	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\x12$\n" +
+	"\rsecond_factor\x18\xba\x01 \x01(\bR\fsecondFactor\"\x87\x01\n" +
 	"\rRevokeSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x121\n" +
@@ -10784,7 +10820,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
 	"generation\x12$\n" +
-	"\rreclassifying\x18\b \x01(\bR\rreclassifying\"\xee\b\n" +
+	"\rreclassifying\x18\b \x01(\bR\rreclassifying\"\x94\t\n" +
 	"\rStoredSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -10821,7 +10857,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\x12\x1b\n" +
 	"\baudience\x18\xc8\x01 \x01(\tR\baudience\x12?\n" +
 	"\bprovider\x18\xab\x01 \x01(\v2\".hydrastore.fsm.v1.ProviderSessionR\bprovider\x12\x1b\n" +
-	"\bconfined\x18\xc9\x01 \x01(\bR\bconfinedB\n" +
+	"\bconfined\x18\xc9\x01 \x01(\bR\bconfined\x12$\n" +
+	"\rsecond_factor\x18\xba\x01 \x01(\bR\fsecondFactorB\n" +
 	"\n" +
 	"\b_idle_ms\"\x9c\x01\n" +
 	"\fStoredDevice\x12\x1d\n" +
@@ -11022,7 +11059,7 @@ const file_fsm_proto_rawDesc = "" +
 	"successors\x18( \x03(\v2\x1c.hydrastore.fsm.v1.SuccessorR\n" +
 	"successors\x12\x13\n" +
 	"\x04more\x18\x82\x01 \x01(\bR\x04moreB\t\n" +
-	"\apayload\"\xaf\t\n" +
+	"\apayload\"\xd5\t\n" +
 	"\fSessionState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x10\n" +
@@ -11062,7 +11099,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\rkey_expiry_ms\x18\x8d\x01 \x01(\x03R\vkeyExpiryMs\x12\x15\n" +
 	"\x05email\x18\xaa\x01 \x01(\tR\x05email\x12\x17\n" +
 	"\x06groups\x18\xab\x01 \x03(\tR\x06groups\x12)\n" +
-	"\x10groups_expiry_ms\x18\xac\x01 \x01(\x03R\x0egroupsExpiryMs\x12\x1b\n" +
+	"\x10groups_expiry_ms\x18\xac\x01 \x01(\x03R\x0egroupsExpiryMs\x12$\n" +
+	"\rsecond_factor\x18\xba\x01 \x01(\bR\fsecondFactor\x12\x1b\n" +
 	"\baudience\x18\xc8\x01 \x01(\tR\baudience*\x84\x01\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\r\n" +

@@ -1720,6 +1720,18 @@ func (m *CreateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xc2
 	}
+	if m.SecondFactor {
+		i--
+		if m.SecondFactor {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0xb
+		i--
+		dAtA[i] = 0xd0
+	}
 	if m.PasswordOnly {
 		i--
 		if m.PasswordOnly {
@@ -3301,6 +3313,18 @@ func (m *Reauthentication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.SecondFactor {
+		i--
+		if m.SecondFactor {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0xb
+		i--
+		dAtA[i] = 0xd0
 	}
 	if m.Claims != nil {
 		size, err := m.Claims.MarshalToSizedBufferVT(dAtA[:i])
@@ -6548,6 +6572,18 @@ func (m *StoredSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xc2
 	}
+	if m.SecondFactor {
+		i--
+		if m.SecondFactor {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0xb
+		i--
+		dAtA[i] = 0xd0
+	}
 	if m.Provider != nil {
 		size, err := m.Provider.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -8930,6 +8966,18 @@ func (m *SessionState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xc2
 	}
+	if m.SecondFactor {
+		i--
+		if m.SecondFactor {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0xb
+		i--
+		dAtA[i] = 0xd0
+	}
 	if m.GroupsExpiryMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.GroupsExpiryMs))
 		i--
@@ -10195,6 +10243,9 @@ func (m *CreateSession) SizeVT() (n int) {
 	if m.PasswordOnly {
 		n += 3
 	}
+	if m.SecondFactor {
+		n += 3
+	}
 	l = len(m.Audience)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
@@ -10722,6 +10773,9 @@ func (m *Reauthentication) SizeVT() (n int) {
 	if m.Claims != nil {
 		l = m.Claims.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.SecondFactor {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -12098,6 +12152,9 @@ func (m *StoredSession) SizeVT() (n int) {
 		l = m.Provider.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.SecondFactor {
+		n += 3
+	}
 	l = len(m.Audience)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
@@ -13094,6 +13151,9 @@ func (m *SessionState) SizeVT() (n int) {
 	}
 	if m.GroupsExpiryMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.GroupsExpiryMs))
+	}
+	if m.SecondFactor {
+		n += 3
 	}
 	l = len(m.Audience)
 	if l > 0 {
@@ -17524,6 +17584,26 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.PasswordOnly = bool(v != 0)
+		case 186:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SecondFactor", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SecondFactor = bool(v != 0)
 		case 200:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Audience", wireType)
@@ -21134,6 +21214,26 @@ func (m *Reauthentication) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 186:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SecondFactor", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SecondFactor = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -30261,6 +30361,26 @@ func (m *StoredSession) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 186:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SecondFactor", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SecondFactor = bool(v != 0)
 		case 200:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Audience", wireType)
@@ -36413,6 +36533,26 @@ func (m *SessionState) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 186:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SecondFactor", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SecondFactor = bool(v != 0)
 		case 200:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Audience", wireType)

@@ -28,6 +28,8 @@ type Call struct {
 	MinIndex    session.LogPosition // makes a read local, after waiting until this index is applied
 	// MaxAuthAge makes a Check fail with CodeReauthenticate if the user's last authentication is older; 0 = no limit.
 	MaxAuthAge time.Duration
+	// SecondFactor makes a Check fail unless that authentication included a second factor.
+	SecondFactor bool
 }
 
 // Consistency is the consistency level of a read.

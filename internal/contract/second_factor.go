@@ -82,3 +82,9 @@ func ErrPendingLoginExpired() *session.Error {
 func ErrSecondFactorForbidden(reason string) *session.Error {
 	return &session.Error{Code: session.CodeForbidden, Field: FieldSecondFactor, Message: reason}
 }
+
+// ErrSessionLacksSecondFactor rejects a valid session whose user must authenticate again, with a second factor.
+func ErrSessionLacksSecondFactor() *session.Error {
+	return &session.Error{Code: session.CodeReauthenticate, Field: FieldSecondFactor,
+		Message: "the user must authenticate again, with a second factor: POST /v1/session/reauthenticate"}
+}

@@ -87,6 +87,13 @@ func describeActor(l Line) string {
 }
 
 func describeLoginMethod(l Line) string {
+	if l.SecondFactor && l.Method != "delegation" {
+		return describeFirstFactor(l) + " and a second factor"
+	}
+	return describeFirstFactor(l)
+}
+
+func describeFirstFactor(l Line) string {
 	switch l.Method {
 	case "password":
 		return " with a password"

@@ -2,6 +2,8 @@ package sessions
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -21,7 +23,8 @@ type CheckService struct {
 
 // Check validates the target session's key and returns the session with its roles and attributes. It counts as a use
 // unless the read is local. Errors: CodeUnauthenticated (the caller's key is invalid), access.ErrPresentedKeyInvalid
-// (the presented key is invalid), CodeReauthenticate (the last authentication is older than Call.MaxAuthAge).
+// (the presented key is invalid), CodeReauthenticate (the last authentication is older than Call.MaxAuthAge). If the
+// session fails Call.SecondFactor: CodeReauthenticate, or CodeForbidden if its user cannot present one.
 func (s *CheckService) Check(ctx context.Context, c contract.Call) (session.CheckResult, error) {
 	return s.check(ctx, c, true)
 }
@@ -41,6 +44,11 @@ func (s *CheckService) check(ctx context.Context, c contract.Call, touch bool) (
 	if err := checkAuthAge(c, t, s.fsm); err != nil {
 		return session.CheckResult{}, err
 	}
+	if c.SecondFactor {
+		if err := s.requireSecondFactor(t.Session()); err != nil {
+			return session.CheckResult{}, err
+		}
+	}
 	if !touch || !t.Caller().CountsAsUse() {
 		meta := s.core.ResponseMetaForRead(c, t.Caller().ReadPoint())
 		return s.responses.checkResultWithSealed(*t.Session(), meta, t.MayReadSealed())
@@ -56,6 +64,27 @@ func checkAuthAge(c contract.Call, t *access.Target, m *fsm.Machine) error {
 		return nil
 	}
 	return contract.ErrReauthenticationRequired()
+}
+
+// justAuthenticated is the age below which another login at an identity provider would only repeat the last one.
+const justAuthenticated = time.Minute
+
+// requireSecondFactor rejects a session without a second factor. It asks for a reauthentication only if that can help,
+// so that no browser is sent in circles.
+func (s *CheckService) requireSecondFactor(r *fsm.SessionRecord) error {
+	switch {
+	case r.SecondFactor:
+		return nil
+	case username.IsAnonymousOwner(r.User):
+		return contract.ErrSessionLacksSecondFactor()
+	case slices.Contains(r.Methods, session.MethodOIDC):
+		if core.Milliseconds(s.core.NowMS()-r.AuthMS) < justAuthenticated {
+			return contract.ErrSecondFactorForbidden("the identity provider did not report a second factor")
+		}
+	case s.fsm.SecondFactors(r.User) == nil:
+		return contract.ErrSecondFactorForbidden("a second factor is required, and this user has none")
+	}
+	return contract.ErrSessionLacksSecondFactor()
 }
 
 // GetSession returns a session by id, without its sealed attributes. It is for the session's user and callers with

@@ -151,6 +151,7 @@ func (s *LoginService) authenticateLogin(
 	}
 	if l.Provider != nil {
 		create.External = s.providerLogin(l)
+		create.SecondFactor = l.Provider.SecondFactor
 		return loginProof{}, nil
 	}
 	return s.verifyPassword(ctx, c, *l, create)

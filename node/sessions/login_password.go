@@ -26,7 +26,7 @@ func (s *LoginService) verifyPassword(
 		return loginProof{}, err
 	}
 	create.UserVersion, create.Attempt = checked.Account.Version, checked.Attempt
-	create.PasswordOnly = checked.PasswordOnly
+	create.PasswordOnly, create.SecondFactor = !checked.SecondFactor, checked.SecondFactor
 	if checked.External {
 		create.External = &fsmpb.ExternalLogin{Roles: authn.GrantedRoles(checked.Result),
 			Claims: authn.GrantedClaims(checked.Result, s.core.NowMS())}

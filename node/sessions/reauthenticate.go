@@ -47,7 +47,7 @@ func (s *RotationService) Reauthenticate(
 	}
 	issued, err := s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.Account.Version, External: checked.External, Roles: authn.GrantedRoles(checked.Result),
-		Claims: authn.GrantedClaims(checked.Result, s.core.NowMS()),
+		Claims: authn.GrantedClaims(checked.Result, s.core.NowMS()), SecondFactor: checked.SecondFactor,
 	})
 	if err == nil {
 		issued.RecoveryCodes = checked.RecoveryCodes

@@ -92,7 +92,7 @@ func toSession(c *core.Core, r fsm.SessionRecord, nowMS int64) session.Session {
 		ClientAddress: r.Address, UserAgent: r.UserAgent, AttributesVersion: r.AttributesVersion,
 		AuthTime: c.WallTime(r.AuthMS), Methods: slices.Clone(r.Methods), Reserved: reservedAttributes(r.Attributes),
 		Application: r.Application, Anonymous: r.Anonymous, Label: r.Label, Parent: r.Parent,
-		DeviceBound: r.DeviceBound, Audience: r.Audience,
+		DeviceBound: r.DeviceBound, Audience: r.Audience, SecondFactor: r.SecondFactor,
 	}
 }
 

@@ -85,7 +85,11 @@ func formatAuthTimeAndMethods(s session.Session) string {
 	if len(s.Methods) == 0 {
 		return formatTime(s.AuthTime)
 	}
-	return formatTime(s.AuthTime) + " by " + join(s.Methods, ", ")
+	text := formatTime(s.AuthTime) + " by " + join(s.Methods, ", ")
+	if s.SecondFactor {
+		text += ", with a second factor"
+	}
+	return text
 }
 
 func formatAttributes(a session.Attributes) string {

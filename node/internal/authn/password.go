@@ -59,7 +59,7 @@ type PasswordResult struct {
 	Attempt *fsmpb.Attempt // to refund to the login throttle; nil = none was counted
 
 	resumed       *factorToken // the pending login that stood for the password; nil = none
-	PasswordOnly  bool         // the user needed no second factor
+	SecondFactor  bool         // one was verified; false = the user needs none
 	RecoveryCodes []string     // of a first factor that the check enrolled
 }
 
@@ -130,12 +130,12 @@ func (pw *Passwords) verifyCredentials(ctx context.Context, c PasswordCheck) (Pa
 			pw.throttle.Refund(ctx, checked.Attempt)
 			return PasswordResult{}, contract.ErrPendingLoginExpired()
 		}
-		checked.PasswordOnly = true
 		return checked, nil
 	}
 	checked.RecoveryCodes, err = pw.factors.verify(ctx, c, checked, factors)
 	switch {
 	case err == nil:
+		checked.SecondFactor = true
 		return checked, nil
 	case errors.Is(err, contract.ErrWrongSecondFactor()): // the attempt stays counted
 		pw.failures.report(c.User, c.Address, fsmpb.LoginFailed_REASON_SECOND_FACTOR)
