@@ -160,7 +160,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_PatchAttributes:
 		return s.patchAttributes(k.PatchAttributes, r)
 	case *fsmpb.Command_RevalidateSession:
-		return s.revalidateSession(k.RevalidateSession)
+		return s.revalidateSession(k.RevalidateSession, r)
 	case *fsmpb.Command_AlterSession:
 		return s.alterSession(k.AlterSession, r)
 	case *fsmpb.Command_PatchPreferences:

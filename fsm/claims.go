@@ -13,26 +13,32 @@ import (
 type sessionClaims struct {
 	info     encodedUserInfo
 	expiryMS int64
-	// Of a session from an identity provider. The token is a blob of its own, so that checks do not copy it.
-	dueMS        int64
-	refreshToken mem.Ref
+	// Of a session from an identity provider. The tokens are a blob of their own, so that checks do not copy them.
+	dueMS       int64
+	tokens      mem.Ref
+	unconfirmed bool
 }
 
 // claimsMark separates a label, which has no control characters, from the claims that follow it.
 const claimsMark = "\x00"
 
-// claimsTail is the size of the three numbers that end encoded claims.
-const claimsTail = 3 * 8
+// claimsTail is the size of the flag and the three numbers that end encoded claims.
+const claimsTail = 1 + 3*8
 
 func (c sessionClaims) appendTo(b []byte) []byte {
-	return appendUint64s(append(b, c.info...), uint64(c.refreshToken), uint64(c.dueMS), uint64(c.expiryMS))
+	var unconfirmed byte
+	if c.unconfirmed {
+		unconfirmed = 1
+	}
+	b = append(append(b, c.info...), unconfirmed)
+	return appendUint64s(b, uint64(c.tokens), uint64(c.dueMS), uint64(c.expiryMS))
 }
 
 func decodeClaims(b []byte) sessionClaims {
 	info, tail := b[:len(b)-claimsTail], b[len(b)-claimsTail:]
 	return sessionClaims{
-		info: encodedUserInfo(info), refreshToken: mem.Ref(binary.LittleEndian.Uint64(tail)),
-		dueMS: int64(binary.LittleEndian.Uint64(tail[8:])), expiryMS: storedClaimsExpiryMS(tail),
+		info: encodedUserInfo(info), unconfirmed: tail[0] != 0, tokens: mem.Ref(binary.LittleEndian.Uint64(tail[1:])),
+		dueMS: int64(binary.LittleEndian.Uint64(tail[9:])), expiryMS: storedClaimsExpiryMS(tail),
 	}
 }
 

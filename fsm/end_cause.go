@@ -17,9 +17,14 @@ const (
 	CauseReplaced // replaced by a login that presented its key, or by a new login under single_session
 	CauseEvicted  // by a new session at a limit
 	CauseParent   // the parent of a delegated session ended
-	CauseProvider // an identity provider logged the user out, or no longer confirms the session
+	CauseProvider // an identity provider logged the user out
 	CauseUnbound  // its policy has device_bound: require, and no device was bound to it in time
 	CauseQuota    // evicted at its user's memory quota
+
+	CauseRefused     // its identity provider refused to confirm it
+	CauseNotAllowed  // the configuration does not admit the current claims of its user
+	CauseRenamed     // its user has another name at the identity provider
+	CauseUnconfirmed // its claims expired while its identity provider gave no result
 )
 
 var causeNames = [...]string{
@@ -28,6 +33,7 @@ var causeNames = [...]string{
 	CauseReused:   "reused_key", CauseReplaced: "replaced", CauseEvicted: "evicted",
 	CauseParent: "parent", CauseProvider: "identity_provider",
 	CauseUnbound: "unbound", CauseQuota: "quota",
+	CauseRefused: "refused", CauseNotAllowed: "not_allowed", CauseRenamed: "renamed", CauseUnconfirmed: "unconfirmed",
 }
 
 // SessionEndCauses returns all causes.

@@ -82,6 +82,7 @@ type Event struct {
 	// SecondFactor reports that the login or reauthentication included a second factor.
 	SecondFactor bool
 
+	Subject   string          // the claim sub of an identity provider's user whose login was rejected
 	Label     string          // the user's name for the session
 	Parent    session.ID      // of a delegated session
 	Cause     SessionEndCause // why the session or sessions ended

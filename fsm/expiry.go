@@ -35,7 +35,10 @@ type sessionTimers struct {
 }
 
 // sessionExpiries are the times at which each of a session's timers expires.
-type sessionExpiries struct{ idle, inactive, absolute int64 }
+type sessionExpiries struct {
+	idle, inactive, absolute int64
+	byClaims                 bool // absolute is the expiry of an identity provider's claims
+}
 
 func (e sessionExpiries) earliest() int64 { return min(e.idle, e.inactive, e.absolute) }
 
@@ -43,6 +46,9 @@ func (e sessionExpiries) earliest() int64 { return min(e.idle, e.inactive, e.abs
 func (e sessionExpiries) cause() SessionEndCause {
 	switch e.earliest() {
 	case e.absolute:
+		if e.byClaims {
+			return CauseUnconfirmed
+		}
 		return CauseAbsolute
 	case e.idle:
 		return CauseIdle
@@ -69,18 +75,18 @@ func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExp
 		return p.expiries(r, r.lastUseMS)
 	}
 	if r.isPermanent() {
-		return sessionExpiries{forever, forever, forever}
+		return sessionExpiries{idle: forever, inactive: forever, absolute: forever}
 	}
 	x := t.sessions.optionalFieldsOf(r)
 	if r.isDelegated() { // it otherwise ends with its parent
-		return sessionExpiries{x.idleExpiry(r.lastUseMS), forever, forever}
+		return sessionExpiries{idle: x.idleExpiry(r.lastUseMS), inactive: forever, absolute: forever}
 	}
 	e := p.expiries(r, r.lastActivity(x))
 	if r.hasIdleOverride() {
 		e.idle = x.idleExpiry(r.lastUseMS)
 	}
-	if r.isFromProvider() {
-		e.absolute = min(e.absolute, t.sessions.claimsExpiryMS(x))
+	if r.isFromProvider() && t.sessions.claimsExpiryMS(x) < e.absolute {
+		e.absolute, e.byClaims = t.sessions.claimsExpiryMS(x), true
 	}
 	return e
 }

@@ -74,7 +74,7 @@ func goldenMigration() []goldenStep {
 		CreatedMs: start - 700, LastUseMs: start - 700, LastActivityMs: start - 700, AuthMs: start - 9000,
 		Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}, Methods: []fsmpb.Method{fsmpb.Method_METHOD_OIDC},
 		SubjectHash: identityOf(170), Claims: &fsmpb.Claims{ExpiryMs: start + 3_600_000},
-		Provider: &fsmpb.ProviderSession{RefreshToken: []byte("sealed"), DueMs: start + 300_000},
+		Provider: &fsmpb.ProviderSession{Tokens: []byte("sealed"), DueMs: start + 300_000},
 	}
 	first.Label, first.SubjectHash, first.SidHash = "laptop", identityOf(1), identityOf(2)
 	first.Audience = "site:wiki.example.com"

@@ -413,9 +413,15 @@ func goldenSteps() []goldenStep {
 		{"create_session_provider", create(providerLogin(170, "corp/ann"))},
 		{"revalidate_session", revalidate(&fsmpb.RevalidateSession{
 			Id: bytesOf(idOf(170)), DueMs: start + 300_000, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}},
-			Provider: &fsmpb.ProviderSession{RefreshToken: []byte("second"), DueMs: start + 600_000},
+			Provider: &fsmpb.ProviderSession{Tokens: []byte("second"), DueMs: start + 600_000, Unconfirmed: true},
 			Claims:   &fsmpb.Claims{Email: "a@example.org", Groups: []string{"hr"}, ExpiryMs: start + 7_200_000}})},
-		{"revalidate_session_revokes", revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(170)), DueMs: start + 600_000})},
+		{"revalidate_session_revokes", revalidate(&fsmpb.RevalidateSession{
+			Id: bytesOf(idOf(170)), DueMs: start + 600_000, SharesTokens: true,
+			Refusal: fsmpb.RevalidateSession_REFUSAL_RENAMED,
+		})},
+		{"login_failed_at_provider", loginFailed(&fsmpb.LoginFailed{
+			User: "corp/bob", Subject: "s-2", Reason: fsmpb.LoginFailed_REASON_NOT_ALLOWED,
+		})},
 		{"take_attempt_after_reset", takeAttempt(attempt)},
 		{"put_application_without_key", &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{
 			PutApplication: &fsmpb.PutApplication{

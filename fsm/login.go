@@ -211,6 +211,9 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sess
 	if rec.isFromProvider() {
 		s.sessions.setKeyHistory(slot, &keyHistory{authMS: min(c.External.AuthMs, s.ClockMS)})
 	}
+	if rec.isFromProvider() && c.External.SharesTokens {
+		s.shareTokensOfLogin(slot, c.External.Provider)
+	}
 	s.activity.CountLogin()
 	s.retainSealKeys(l.attributes)
 	if l.idempotency != nil {

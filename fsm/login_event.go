@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -60,15 +61,20 @@ func (s *state) loginFailed(c *fsmpb.LoginFailed) *session.Error {
 		check.That("reason", known, "is unknown"),
 		check.Address("address", c.Address),
 		check.LenRange("user", c.User, 0, session.MaxUserNameBytes),
+		check.LenRange("subject", c.Subject, 0, contract.MaxIdentityBytes),
 		check.That("count", (c.Count != 0) == isSummary, "must be set exactly for unreported failures"),
 	)
 	if err != nil {
 		return err
 	}
-	s.events.add(Event{
+	e := Event{
 		Kind: EventLoginFailed, User: c.User, Address: parseAddress(c.Address), Method: "password",
 		Reason: reason, Count: c.Count,
-	})
+	}
+	if c.Subject != "" {
+		e.Method, e.Subject = "oidc", c.Subject
+	}
+	s.events.add(e)
 	return nil
 }
 
@@ -83,4 +89,10 @@ var loginFailures = map[fsmpb.LoginFailed_Reason]string{
 	fsmpb.LoginFailed_REASON_CHALLENGE:     "challenge",
 	fsmpb.LoginFailed_REASON_NO_VERIFIER:   "no_md5_login",
 	fsmpb.LoginFailed_REASON_SECOND_FACTOR: "wrong_second_factor",
+
+	fsmpb.LoginFailed_REASON_NOT_ALLOWED:     "not_allowed",
+	fsmpb.LoginFailed_REASON_INVALID_CLAIMS:  "invalid_claims",
+	fsmpb.LoginFailed_REASON_GROUP_OVERAGE:   "group_overage",
+	fsmpb.LoginFailed_REASON_NO_AUTH_TIME:    "no_auth_time",
+	fsmpb.LoginFailed_REASON_NO_CONSOLE_ROLE: "no_console_role",
 }

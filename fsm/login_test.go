@@ -167,7 +167,7 @@ func providerLogin(n int, user string) *fsmpb.CreateSession {
 		External: &fsmpb.ExternalLogin{
 			Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_ADMIN}}, AuthMs: start - 1000,
 			Claims:   &fsmpb.Claims{Groups: []string{"ops"}, ExpiryMs: start + 600_000},
-			Provider: &fsmpb.ProviderSession{RefreshToken: []byte("first"), DueMs: start + 300_000},
+			Provider: &fsmpb.ProviderSession{Tokens: []byte("first"), DueMs: start + 300_000},
 		},
 	}
 }

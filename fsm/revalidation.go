@@ -3,10 +3,12 @@ package fsm
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -22,13 +24,14 @@ func checkProviderSession(m *fsmpb.ProviderSession) *session.Error {
 	}
 	return cmp.Or(
 		check.That("provider", m.DueMs > 0 && m.DueMs <= MaxClockMS, "has no valid due_ms"),
-		check.That("provider", len(m.RefreshToken) <= contract.MaxRefreshTokenBytes, "has too long a refresh_token"),
+		check.That("provider", len(m.Tokens) <= contract.MaxProviderTokensBytes, "has too long tokens"),
 	)
 }
 
-// withProviderSession stores a refresh token, and returns claims that refer to it. m may be nil.
+// withProviderSession stores the tokens, and returns claims that refer to them. m may be nil.
 func (ss *sessionTable) withProviderSession(c sessionClaims, m *fsmpb.ProviderSession) sessionClaims {
-	c.dueMS, c.refreshToken = m.GetDueMs(), ss.arena.Put(m.GetRefreshToken())
+	c.dueMS, c.tokens = m.GetDueMs(), ss.arena.Put(m.GetTokens())
+	c.unconfirmed = m.GetUnconfirmed()
 	return c
 }
 
@@ -37,15 +40,21 @@ func (ss *sessionTable) scheduleRevalidation(slot sessionSlot, c sessionClaims) 
 	if r := ss.at(slot); r.isFromProvider() {
 		ss.revalidations.ReplaceOrInsert(sessionDueTime{ms: c.dueMS, seq: r.seq, slot: slot})
 		ss.claimExpiries.ReplaceOrInsert(sessionDueTime{ms: c.expiryMS, seq: r.seq, slot: slot})
+		if c.unconfirmed {
+			ss.unconfirmed++
+		}
 	}
 }
 
-// releaseProviderSession undoes scheduleRevalidation and frees the refresh token.
+// releaseProviderSession undoes scheduleRevalidation and frees the tokens.
 func (ss *sessionTable) releaseProviderSession(slot sessionSlot, c sessionClaims) {
 	if r := ss.at(slot); r.isFromProvider() {
 		ss.revalidations.Delete(sessionDueTime{ms: c.dueMS, seq: r.seq})
 		ss.claimExpiries.Delete(sessionDueTime{ms: c.expiryMS, seq: r.seq})
-		ss.arena.Free(c.refreshToken)
+		ss.arena.Free(c.tokens)
+		if c.unconfirmed {
+			ss.unconfirmed--
+		}
 	}
 }
 
@@ -56,55 +65,133 @@ func (s *state) removeSessionsWithExpiredClaims() {
 		if !ok || first.ms > s.ClockMS {
 			return
 		}
-		s.events.withoutActor(func() { s.removeAndReport(first.slot, CauseProvider) })
+		s.events.withoutActor(func() { s.removeAndReport(first.slot, CauseUnconfirmed) })
 	}
 }
 
-func (s *state) revalidateSession(c *fsmpb.RevalidateSession) *session.Error {
+var refusalCauses = map[fsmpb.RevalidateSession_Refusal]SessionEndCause{
+	fsmpb.RevalidateSession_REFUSAL_PROVIDER:    CauseRefused,
+	fsmpb.RevalidateSession_REFUSAL_NOT_ALLOWED: CauseNotAllowed,
+	fsmpb.RevalidateSession_REFUSAL_RENAMED:     CauseRenamed,
+}
+
+func (s *state) revalidateSession(c *fsmpb.RevalidateSession, r *fsmpb.Result) *session.Error {
 	claims, claimsErr := parseClaims(c.Claims)
 	roles, rolesErr := parseExternalRoles(c.Roles)
-	if err := cmp.Or(check.SessionID("id", c.Id), claimsErr, rolesErr, checkProviderSession(c.Provider)); err != nil {
+	cause, knownRefusal := refusalCauses[c.Refusal]
+	err := cmp.Or(
+		check.SessionID("id", c.Id), claimsErr, rolesErr, checkProviderSession(c.Provider),
+		check.That("refusal", knownRefusal, "is unknown"),
+	)
+	if err != nil {
 		return err
 	}
 	slot := s.sessions.findByID(session.ID(c.Id))
-	if slot == 0 || !s.sessions.at(slot).isFromProvider() || !s.isActive(slot) {
+	isLive := slot != 0 && s.sessions.at(slot).isFromProvider() && s.isActive(slot)
+	if !isLive || s.sessions.relationsOf(s.sessions.at(slot)).claims.dueMS != c.DueMs {
+		table.SetCount(r, 0)
 		return nil
 	}
-	old := s.sessions.relationsOf(s.sessions.at(slot)).claims
-	switch {
-	case old.dueMS != c.DueMs:
-		return nil
-	case c.Provider == nil:
-		s.events.setSystemActor()
-		s.removeAndReport(slot, CauseProvider)
-		return nil
-	case c.Claims == nil:
-		claims = old
-	default:
-		rec := s.sessions.mutable(slot)
-		rec.roles = commonRoles(rec.roles, roles)
+	slots := []sessionSlot{slot}
+	if c.SharesTokens {
+		slots = append(slots, s.otherSessionsOfSubject(slot)...)
 	}
-	s.sessions.releaseProviderSession(slot, old)
-	claims = s.sessions.withProviderSession(claims, c.Provider)
-	s.sessions.setClaims(slot, claims)
-	s.sessions.scheduleRevalidation(slot, claims)
+	for _, slot := range slots {
+		switch {
+		case c.Provider == nil:
+			s.events.setSystemActor()
+			s.removeAndReport(slot, cause)
+		case c.Claims == nil:
+			s.sessions.replaceProviderSession(slot, s.sessions.relationsOf(s.sessions.at(slot)).claims, c.Provider)
+		default:
+			s.sessions.keepRoles(slot, roles)
+			s.sessions.replaceProviderSession(slot, claims, c.Provider)
+		}
+	}
+	table.SetCount(r, uint64(len(slots)))
 	return nil
+}
+
+// shareTokensOfLogin gives the tokens and claims of a new session to the user's other sessions, whose refresh token the
+// login has invalidated.
+func (s *state) shareTokensOfLogin(created sessionSlot, m *fsmpb.ProviderSession) {
+	rec := *s.sessions.at(created)
+	claims := s.sessions.relationsOf(&rec).claims
+	for _, slot := range s.otherSessionsOfSubject(created) {
+		s.sessions.keepRoles(slot, rec.roles)
+		s.sessions.replaceProviderSession(slot, claims, m)
+	}
+}
+
+// otherSessionsOfSubject returns the other active sessions that a provider's user has from logins with the same
+// subject. It examines the newest MaxIdentityRevocations sessions of the subject.
+func (s *state) otherSessionsOfSubject(of sessionSlot) (others []sessionSlot) {
+	rec := s.sessions.at(of)
+	newest := providerIdentityIndexEntry{hash: s.sessions.relationsOf(rec).subject, seq: math.MaxUint64}
+	examined := 0
+	s.sessions.identities.DescendLessOrEqual(newest, func(e providerIdentityIndexEntry) bool {
+		if e.hash != newest.hash {
+			return false
+		}
+		slot := s.sessions.order.Find(e.seq)
+		if other := s.sessions.at(slot); slot != of && other.user == rec.user && other.isFromProvider() && s.isActive(slot) {
+			others = append(others, slot)
+		}
+		examined++
+		return examined < MaxIdentityRevocations
+	})
+	return others
+}
+
+// keepRoles takes all other roles from a session.
+func (ss *sessionTable) keepRoles(slot sessionSlot, roles uint8) {
+	rec := ss.mutable(slot)
+	rec.roles = commonRoles(rec.roles, roles)
+}
+
+// replaceProviderSession replaces the claims, tokens and due time of a session from an identity provider.
+func (ss *sessionTable) replaceProviderSession(slot sessionSlot, claims sessionClaims, m *fsmpb.ProviderSession) {
+	ss.releaseProviderSession(slot, ss.relationsOf(ss.at(slot)).claims)
+	claims = ss.withProviderSession(claims, m)
+	ss.setClaims(slot, claims)
+	ss.scheduleRevalidation(slot, claims)
+}
+
+func (s *state) providerSessionAt(slot sessionSlot) contract.ProviderSession {
+	r := s.sessions.at(slot)
+	claims := s.sessions.relationsOf(r).claims
+	return contract.ProviderSession{
+		ID: r.id, User: string(s.users.name(r.user)), DueAt: time.UnixMilli(claims.dueMS),
+		Tokens: bytes.Clone(s.arena.Get(claims.tokens)), Unconfirmed: claims.unconfirmed,
+	}
 }
 
 // DueSessions returns up to limit active sessions of all nodes that are due for revalidation at nowMS, the longest due
 // first.
-func (m *Machine) DueSessions(nowMS int64, limit int) []contract.DueSession {
-	return withReadLock(m, func(s *state) (due []contract.DueSession) {
+func (m *Machine) DueSessions(nowMS int64, limit int) []contract.ProviderSession {
+	return withReadLock(m, func(s *state) (due []contract.ProviderSession) {
 		s.sessions.revalidations.AscendLessThan(sessionDueTime{ms: nowMS + 1}, func(e sessionDueTime) bool {
 			if s.isActive(e.slot) {
-				r := s.sessions.at(e.slot)
-				due = append(due, contract.DueSession{
-					ID: r.id, User: string(s.users.name(r.user)), DueAt: time.UnixMilli(e.ms),
-					RefreshToken: bytes.Clone(s.arena.Get(s.sessions.relationsOf(r).claims.refreshToken)),
-				})
+				due = append(due, s.providerSessionAt(e.slot))
 			}
 			return len(due) < limit
 		})
 		return due
+	})
+}
+
+// ProviderSessionOf returns the session that a logout of the session id ends, if that is from an identity provider;
+// otherwise nil.
+func (m *Machine) ProviderSessionOf(id session.ID) *contract.ProviderSession {
+	return withReadLock(m, func(s *state) *contract.ProviderSession {
+		slot := s.sessions.findByID(id)
+		if slot == 0 {
+			return nil
+		}
+		slot = s.sessions.browserSessionOf(slot)
+		if !s.sessions.at(slot).isFromProvider() {
+			return nil
+		}
+		return new(s.providerSessionAt(slot))
 	})
 }

@@ -17,21 +17,27 @@ func TestRevalidateSession_SurvivesSnapshotAndFreesMemory(t *testing.T) {
 	l.must(create(trustedLogin(2, "bob")))
 	before := l.m.MemoryBytes()
 	l.must(create(providerLogin(1, "corp/ann")))
-	next := &fsmpb.ProviderSession{RefreshToken: []byte("second"), DueMs: start + 400_000}
+	next := &fsmpb.ProviderSession{Tokens: []byte("second"), DueMs: start + 400_000, Unconfirmed: true}
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000, Provider: next}))
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000})) // a late revocation
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(2))}))                         // not from a provider
 	for _, m := range []*fsm.Machine{l.m, restored(t, snapshotOf(t, l.m), fsm.Options{})} {
 		early, due := m.DueSessions(start+399_999, 9), m.DueSessions(start+400_000, 9)
-		if len(early) != 0 || len(due) != 1 || string(due[0].RefreshToken) != "second" {
+		if len(early) != 0 || len(due) != 1 || string(due[0].Tokens) != "second" {
 			t.Errorf("got %+v, then %+v", early, due)
+		}
+		if got := m.Stats().UnconfirmedSessions; got != 1 {
+			t.Errorf("got %d unconfirmed sessions, want 1", got)
 		}
 		if at, _ := m.NextDeadlineMS(); at != start+600_000 || m.MemoryBytes() != l.m.MemoryBytes() {
 			t.Errorf("got the deadline %d and %d bytes", at-start, m.MemoryBytes())
 		}
 	}
 	l.clock = start + 600_000
-	if ended := l.apply().Ended; len(ended) != 1 || ended[0].Cause != fsm.CauseProvider || l.m.MemoryBytes() != before {
+	if ended := l.apply().Ended; len(ended) != 1 || ended[0].Cause != fsm.CauseUnconfirmed || l.m.MemoryBytes() != before {
 		t.Errorf("got %+v and %d bytes, want one ended session and %d", ended, l.m.MemoryBytes(), before)
+	}
+	if got := l.m.Stats().UnconfirmedSessions; got != 0 {
+		t.Errorf("got %d unconfirmed sessions after the end", got)
 	}
 }

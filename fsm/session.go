@@ -92,6 +92,7 @@ type sessionTable struct {
 	graces     *btree.BTreeG[sessionDueTime]
 	// the sessions from identity providers, by their next revalidation and by the expiry of their claims
 	revalidations, claimExpiries *btree.BTreeG[sessionDueTime]
+	unconfirmed                  int // of these, the sessions whose last revalidation had no result
 	lastSeq                      uint64
 	n                            int
 	live                         int // neither permanent nor revoked

@@ -32,7 +32,9 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 	}
 	if r.isFromProvider() {
 		claims := relations.claims
-		m.Provider = &fsmpb.ProviderSession{RefreshToken: e.blob(claims.refreshToken), DueMs: claims.dueMS}
+		m.Provider = &fsmpb.ProviderSession{
+			Tokens: e.blob(claims.tokens), DueMs: claims.dueMS, Unconfirmed: claims.unconfirmed,
+		}
 	}
 	if r.hasIdleOverride() {
 		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS

@@ -15,6 +15,7 @@ type Stats struct {
 	PendingPurges       int // users whose revoked sessions await removal
 	RetiredKeys         int // rotated keys of stored sessions
 	GraceSessions       int // sessions with a rotated key that is still valid
+	UnconfirmedSessions int // sessions from identity providers whose last revalidation had no result
 }
 
 // Stats returns the current counts.
@@ -34,6 +35,7 @@ func (m *Machine) Stats() Stats {
 			PendingPurges:       s.users.purges,
 			RetiredKeys:         s.sessions.byRetired.Len,
 			GraceSessions:       s.sessions.graces.Len(),
+			UnconfirmedSessions: s.sessions.unconfirmed,
 		}
 	})
 }

@@ -14,7 +14,12 @@ type ProviderLogin struct {
 	ProviderGrant
 	AuthAge      time.Duration // since the user authenticated at the provider
 	SecondFactor bool          // the provider reports a second factor; a policy that requires one rejects other logins
-	RefreshToken []byte        // encrypted by the caller; empty = none
+	// Tokens are the refresh token and whatever else the caller needs to revalidate the session. The caller encrypts them.
+	Tokens []byte
+	// SharesTokens means that the provider keeps one refresh token per user. The user's other sessions then get the
+	// tokens and the grant of this login.
+	SharesTokens bool
+	Unconfirmed  bool          // the session cannot be revalidated
 	RevalidateIn time.Duration // until the session is first due
 }
 

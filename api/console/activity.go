@@ -37,12 +37,16 @@ func sessionEndReasonLabels() []struct {
 		text  string
 	}{
 		{"logout", kindLogout, "logged out"},
-		{"identity_provider", kindLogout, "ended by their identity provider"},
+		{"identity_provider", kindLogout, "logged out at their identity provider"},
 		{"parent", kindLogout, "delegated sessions whose parent ended"},
 		{"idle", kindTimeout, "idle timeout"},
 		{"inactive", kindTimeout, "inactivity timeout"},
 		{"absolute", kindTimeout, "absolute lifetime expired"},
 		{"unbound", kindTimeout, "no device was bound in time"},
+		{"unconfirmed", kindTimeout, "their identity provider gave no result in time"},
+		{"refused", kindRevoked, "refused by their identity provider"},
+		{"not_allowed", kindRevoked, "their user's claims are no longer allowed"},
+		{"renamed", kindRevoked, "their user was renamed at the identity provider"},
 		{"revoked", kindRevoked, "revoked"},
 		{"user", kindRevoked, "account disabled, deleted or changed"},
 		{"replaced", kindRevoked, "replaced by a new login"},

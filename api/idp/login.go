@@ -213,7 +213,7 @@ func (c *Client) loginFor(idToken, claims claimSet, refreshToken string) (sessio
 		c.provider.warn("a session cannot be revalidated, and ends within oidc.max_outage",
 			errors.New("the provider issued no refresh token: allow that grant, or add offline_access to scopes"))
 	} else {
-		login.RefreshToken = c.seal(refreshPurpose(user), identity.Subject, refreshToken)
+		login.Tokens = c.seal(refreshPurpose(user), identity.Subject, refreshToken)
 		login.RevalidateIn = c.provider.config.RevalidationInterval
 	}
 	return session.Login{User: user, Policy: c.login.Policy, Identity: identity, Provider: login}, nil

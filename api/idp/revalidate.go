@@ -28,8 +28,8 @@ const (
 
 // Service is the part of the session service that revalidation uses.
 type Service interface {
-	ClaimDueSessions(ctx context.Context, limit int) ([]contract.DueSession, error)
-	RecordRevalidation(context.Context, contract.Revalidation) error
+	ClaimDueSessions(ctx context.Context, limit int) ([]contract.ProviderSession, error)
+	RecordRevalidation(context.Context, contract.Revalidation) (time.Time, error)
 }
 
 // Run discovers the providers, and revalidates sessions until ctx is done. It finishes a batch that it has begun, so
@@ -71,7 +71,7 @@ func (ps *Providers) RevalidateDue(ctx context.Context, service Service) int {
 		work.Go(func() {
 			result := ps.revalidate(ctx, s)
 			for range maxRecordAttempts {
-				if errs[i] = service.RecordRevalidation(ctx, result); errs[i] == nil {
+				if _, errs[i] = service.RecordRevalidation(ctx, result); errs[i] == nil {
 					return
 				}
 			}
@@ -87,22 +87,29 @@ func (ps *Providers) RevalidateDue(ctx context.Context, service Service) int {
 }
 
 // revalidate asks a session's provider whether the session may continue.
-func (ps *Providers) revalidate(ctx context.Context, s contract.DueSession) contract.Revalidation {
-	result := contract.Revalidation{DueSession: s, RevalidateIn: min(maxRetryDelay, ps.config.RevalidationInterval)}
+func (ps *Providers) revalidate(ctx context.Context, s contract.ProviderSession) contract.Revalidation {
+	result := contract.Revalidation{ProviderSession: s, RevalidateIn: min(maxRetryDelay, ps.config.RevalidationInterval)}
 	at := slices.IndexFunc(ps.clients, func(c *Client) bool { return c.HasUser(s.User) })
 	if at < 0 {
 		return result // the provider was removed from the configuration, so the session expires
 	}
 	c := ps.clients[at]
-	claims, err := c.refresh(ctx, &result.DueSession)
+	claims, err := c.refresh(ctx, &result.ProviderSession)
 	if err != nil {
-		if result.Revoke = errors.Is(err, errInvalidGrant); !result.Revoke {
+		if errors.Is(err, errInvalidGrant) {
+			result.Refusal = contract.RefusedByProvider
+		} else {
 			c.provider.warn("cannot revalidate sessions; they end within oidc.max_outage unless the provider recovers", err)
 		}
 		return result
 	}
 	user, grant, err := c.grantFor(claims)
-	if result.Revoke = err != nil || user != s.User; !result.Revoke {
+	switch {
+	case err != nil:
+		result.Refusal = contract.RefusedNotAllowed
+	case user != s.User:
+		result.Refusal = contract.RefusedRenamed
+	default:
 		result.Grant, result.RevalidateIn = &grant, ps.config.RevalidationInterval
 	}
 	return result
@@ -113,9 +120,9 @@ func refreshPurpose(user string) string { return "refresh " + user }
 
 // refresh uses a session's refresh token, and returns the user's current claims. It stores the next refresh token in s,
 // even if it fails later.
-func (c *Client) refresh(ctx context.Context, s *contract.DueSession) (claimSet, error) {
+func (c *Client) refresh(ctx context.Context, s *contract.ProviderSession) (claimSet, error) {
 	var subject, refreshToken string
-	if !c.open(refreshPurpose(s.User), s.RefreshToken, &subject, &refreshToken) {
+	if !c.open(refreshPurpose(s.User), s.Tokens, &subject, &refreshToken) {
 		return nil, errors.New("the refresh token is missing, or was encrypted under another client secret")
 	}
 	metadata, err := c.provider.cachedMetadata()
@@ -128,10 +135,10 @@ func (c *Client) refresh(ctx context.Context, s *contract.DueSession) (claimSet,
 		return nil, redactRequestError("token", err)
 	}
 	next := c.seal(refreshPurpose(s.User), subject, tokens.RefreshToken)
-	if len(next) > contract.MaxRefreshTokenBytes {
+	if len(next) > contract.MaxProviderTokensBytes {
 		return nil, errors.New("the new refresh token is too long")
 	}
-	s.RefreshToken = next
+	s.Tokens = next
 	idToken, err := c.idTokenClaims(ctx, metadata, tokens)
 	if err != nil {
 		return nil, err

@@ -148,6 +148,14 @@ groups:
           summary: Most password attempts fail, because of an attack or an application with an old password.
           description: The audit log lists the users and addresses. Block attacking addresses at your proxy.
 
+      - alert: HydrastoreSessionsUnconfirmed
+        expr: max by (job) (hydrastore_unconfirmed_sessions) > 0 or max by (job) (hydrastore_revalidation_delay_seconds) > 300
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: An identity provider does not confirm sessions.
+          description: They end within oidc.max_outage. The log of one node has the cause.
+
       - alert: HydrastoreClockSkew
         expr: (hydrastore_clock_skew_seconds and hydrastore_raft_leader == 1) > 1
         for: 5m

@@ -150,6 +150,21 @@ tests:
         exp_samples: [{labels: '{alertname="HydrastoreOverload"}', value: 1}]
       - {expr: *firing, eval_time: 25m}
 
+  - name: an identity provider fails from minute 10 to 40, and revalidation falls behind from minute 50
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_unconfirmed_sessions{job="hydrastore", instance="node1"}', values: "0x9 7x30 0x40"}
+      - {series: 'hydrastore_revalidation_delay_seconds{job="hydrastore", instance="node1"}', values: "1x49 400x30"}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m}
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="HydrastoreSessionsUnconfirmed"}', value: 1}]
+      - {expr: *firing, eval_time: 45m}
+      - expr: *firing
+        eval_time: 70m
+        exp_samples: [{labels: '{alertname="HydrastoreSessionsUnconfirmed"}', value: 1}]
+
   - name: disks fail after 20 minutes
     interval: 1m
     input_series:

@@ -471,6 +471,55 @@ func (Method) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_proto_rawDescGZIP(), []int{7}
 }
 
+type RevalidateSession_Refusal int32
+
+const (
+	RevalidateSession_REFUSAL_PROVIDER    RevalidateSession_Refusal = 0 // the provider refused the tokens
+	RevalidateSession_REFUSAL_NOT_ALLOWED RevalidateSession_Refusal = 1 // the configuration does not admit the user's current claims
+	RevalidateSession_REFUSAL_RENAMED     RevalidateSession_Refusal = 2 // the claims have another user name
+)
+
+// Enum value maps for RevalidateSession_Refusal.
+var (
+	RevalidateSession_Refusal_name = map[int32]string{
+		0: "REFUSAL_PROVIDER",
+		1: "REFUSAL_NOT_ALLOWED",
+		2: "REFUSAL_RENAMED",
+	}
+	RevalidateSession_Refusal_value = map[string]int32{
+		"REFUSAL_PROVIDER":    0,
+		"REFUSAL_NOT_ALLOWED": 1,
+		"REFUSAL_RENAMED":     2,
+	}
+)
+
+func (x RevalidateSession_Refusal) Enum() *RevalidateSession_Refusal {
+	p := new(RevalidateSession_Refusal)
+	*p = x
+	return p
+}
+
+func (x RevalidateSession_Refusal) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RevalidateSession_Refusal) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_proto_enumTypes[8].Descriptor()
+}
+
+func (RevalidateSession_Refusal) Type() protoreflect.EnumType {
+	return &file_fsm_proto_enumTypes[8]
+}
+
+func (x RevalidateSession_Refusal) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RevalidateSession_Refusal.Descriptor instead.
+func (RevalidateSession_Refusal) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{15, 0}
+}
+
 type PutUser_Mode int32
 
 const (
@@ -507,11 +556,11 @@ func (x PutUser_Mode) String() string {
 }
 
 func (PutUser_Mode) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_proto_enumTypes[8].Descriptor()
+	return file_fsm_proto_enumTypes[9].Descriptor()
 }
 
 func (PutUser_Mode) Type() protoreflect.EnumType {
-	return &file_fsm_proto_enumTypes[8]
+	return &file_fsm_proto_enumTypes[9]
 }
 
 func (x PutUser_Mode) Number() protoreflect.EnumNumber {
@@ -571,11 +620,11 @@ func (x PutSecondFactors_Reason) String() string {
 }
 
 func (PutSecondFactors_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_proto_enumTypes[9].Descriptor()
+	return file_fsm_proto_enumTypes[10].Descriptor()
 }
 
 func (PutSecondFactors_Reason) Type() protoreflect.EnumType {
-	return &file_fsm_proto_enumTypes[9]
+	return &file_fsm_proto_enumTypes[10]
 }
 
 func (x PutSecondFactors_Reason) Number() protoreflect.EnumNumber {
@@ -623,11 +672,11 @@ func (x PutPolicy_Mode) String() string {
 }
 
 func (PutPolicy_Mode) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_proto_enumTypes[10].Descriptor()
+	return file_fsm_proto_enumTypes[11].Descriptor()
 }
 
 func (PutPolicy_Mode) Type() protoreflect.EnumType {
-	return &file_fsm_proto_enumTypes[10]
+	return &file_fsm_proto_enumTypes[11]
 }
 
 func (x PutPolicy_Mode) Number() protoreflect.EnumNumber {
@@ -642,46 +691,61 @@ func (PutPolicy_Mode) EnumDescriptor() ([]byte, []int) {
 type LoginFailed_Reason int32
 
 const (
-	LoginFailed_REASON_UNSPECIFIED   LoginFailed_Reason = 0
-	LoginFailed_REASON_UNKNOWN_USER  LoginFailed_Reason = 1
-	LoginFailed_REASON_NO_PASSWORD   LoginFailed_Reason = 2  // the account has no password
-	LoginFailed_REASON_PASSWORD      LoginFailed_Reason = 3  // the password is wrong
-	LoginFailed_REASON_DISABLED      LoginFailed_Reason = 4  // the password is correct, but the user is disabled
-	LoginFailed_REASON_UNREPORTED    LoginFailed_Reason = 5  // several failures: see count
-	LoginFailed_REASON_DIRECTORY     LoginFailed_Reason = 50 // the user has no local password, and the directories rejected the login
-	LoginFailed_REASON_CHALLENGE     LoginFailed_Reason = 90 // the challenge is forged, used or expired; the response was not checked
-	LoginFailed_REASON_NO_VERIFIER   LoginFailed_Reason = 91 // an MD5 or challenge login for a user who has it disabled, or has no verifier yet
-	LoginFailed_REASON_THROTTLED     LoginFailed_Reason = 6  // too many attempts; the password was not checked
-	LoginFailed_REASON_SECOND_FACTOR LoginFailed_Reason = 92 // the password is correct, but the code or passkey is wrong
+	LoginFailed_REASON_UNSPECIFIED     LoginFailed_Reason = 0
+	LoginFailed_REASON_UNKNOWN_USER    LoginFailed_Reason = 1
+	LoginFailed_REASON_NO_PASSWORD     LoginFailed_Reason = 2   // the account has no password
+	LoginFailed_REASON_PASSWORD        LoginFailed_Reason = 3   // the password is wrong
+	LoginFailed_REASON_DISABLED        LoginFailed_Reason = 4   // the password is correct, but the user is disabled
+	LoginFailed_REASON_UNREPORTED      LoginFailed_Reason = 5   // several failures: see count
+	LoginFailed_REASON_DIRECTORY       LoginFailed_Reason = 50  // the user has no local password, and the directories rejected the login
+	LoginFailed_REASON_CHALLENGE       LoginFailed_Reason = 90  // the challenge is forged, used or expired; the response was not checked
+	LoginFailed_REASON_NO_VERIFIER     LoginFailed_Reason = 91  // an MD5 or challenge login for a user who has it disabled, or has no verifier yet
+	LoginFailed_REASON_THROTTLED       LoginFailed_Reason = 6   // too many attempts; the password was not checked
+	LoginFailed_REASON_NOT_ALLOWED     LoginFailed_Reason = 170 // an identity provider's user is in none of the allowed groups, domains and users
+	LoginFailed_REASON_INVALID_CLAIMS  LoginFailed_Reason = 171 // the claims have no valid user name, or too many groups
+	LoginFailed_REASON_GROUP_OVERAGE   LoginFailed_Reason = 172 // the provider left out the groups, because there are too many
+	LoginFailed_REASON_NO_AUTH_TIME    LoginFailed_Reason = 173 // a recent login was required, and the provider did not report one
+	LoginFailed_REASON_NO_CONSOLE_ROLE LoginFailed_Reason = 174 // the claims give no role that opens the console
+	LoginFailed_REASON_SECOND_FACTOR   LoginFailed_Reason = 92  // the password is correct, but the code or passkey is wrong
 )
 
 // Enum value maps for LoginFailed_Reason.
 var (
 	LoginFailed_Reason_name = map[int32]string{
-		0:  "REASON_UNSPECIFIED",
-		1:  "REASON_UNKNOWN_USER",
-		2:  "REASON_NO_PASSWORD",
-		3:  "REASON_PASSWORD",
-		4:  "REASON_DISABLED",
-		5:  "REASON_UNREPORTED",
-		50: "REASON_DIRECTORY",
-		90: "REASON_CHALLENGE",
-		91: "REASON_NO_VERIFIER",
-		6:  "REASON_THROTTLED",
-		92: "REASON_SECOND_FACTOR",
+		0:   "REASON_UNSPECIFIED",
+		1:   "REASON_UNKNOWN_USER",
+		2:   "REASON_NO_PASSWORD",
+		3:   "REASON_PASSWORD",
+		4:   "REASON_DISABLED",
+		5:   "REASON_UNREPORTED",
+		50:  "REASON_DIRECTORY",
+		90:  "REASON_CHALLENGE",
+		91:  "REASON_NO_VERIFIER",
+		6:   "REASON_THROTTLED",
+		170: "REASON_NOT_ALLOWED",
+		171: "REASON_INVALID_CLAIMS",
+		172: "REASON_GROUP_OVERAGE",
+		173: "REASON_NO_AUTH_TIME",
+		174: "REASON_NO_CONSOLE_ROLE",
+		92:  "REASON_SECOND_FACTOR",
 	}
 	LoginFailed_Reason_value = map[string]int32{
-		"REASON_UNSPECIFIED":   0,
-		"REASON_UNKNOWN_USER":  1,
-		"REASON_NO_PASSWORD":   2,
-		"REASON_PASSWORD":      3,
-		"REASON_DISABLED":      4,
-		"REASON_UNREPORTED":    5,
-		"REASON_DIRECTORY":     50,
-		"REASON_CHALLENGE":     90,
-		"REASON_NO_VERIFIER":   91,
-		"REASON_THROTTLED":     6,
-		"REASON_SECOND_FACTOR": 92,
+		"REASON_UNSPECIFIED":     0,
+		"REASON_UNKNOWN_USER":    1,
+		"REASON_NO_PASSWORD":     2,
+		"REASON_PASSWORD":        3,
+		"REASON_DISABLED":        4,
+		"REASON_UNREPORTED":      5,
+		"REASON_DIRECTORY":       50,
+		"REASON_CHALLENGE":       90,
+		"REASON_NO_VERIFIER":     91,
+		"REASON_THROTTLED":       6,
+		"REASON_NOT_ALLOWED":     170,
+		"REASON_INVALID_CLAIMS":  171,
+		"REASON_GROUP_OVERAGE":   172,
+		"REASON_NO_AUTH_TIME":    173,
+		"REASON_NO_CONSOLE_ROLE": 174,
+		"REASON_SECOND_FACTOR":   92,
 	}
 )
 
@@ -696,11 +760,11 @@ func (x LoginFailed_Reason) String() string {
 }
 
 func (LoginFailed_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_proto_enumTypes[11].Descriptor()
+	return file_fsm_proto_enumTypes[12].Descriptor()
 }
 
 func (LoginFailed_Reason) Type() protoreflect.EnumType {
-	return &file_fsm_proto_enumTypes[11]
+	return &file_fsm_proto_enumTypes[12]
 }
 
 func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
@@ -2786,7 +2850,8 @@ type ExternalLogin struct {
 	// Set if an identity provider has authenticated the user instead. It requires claims, subject_hash and a user name of
 	// contract.IsProviderUser. An account of that name can only disable the user (forbidden).
 	Provider      *ProviderSession `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`
-	AuthMs        int64            `protobuf:"varint,172,opt,name=auth_ms,json=authMs,proto3" json:"auth_ms,omitempty"` // with provider: when the user authenticated there; positive, capped by the entry's clock
+	AuthMs        int64            `protobuf:"varint,172,opt,name=auth_ms,json=authMs,proto3" json:"auth_ms,omitempty"`                   // with provider: when the user authenticated there; positive, capped by the entry's clock
+	SharesTokens  bool             `protobuf:"varint,173,opt,name=shares_tokens,json=sharesTokens,proto3" json:"shares_tokens,omitempty"` // with provider: the login also confirms the user's other sessions; see RevalidateSession
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2856,11 +2921,19 @@ func (x *ExternalLogin) GetAuthMs() int64 {
 	return 0
 }
 
+func (x *ExternalLogin) GetSharesTokens() bool {
+	if x != nil {
+		return x.SharesTokens
+	}
+	return false
+}
+
 // ProviderSession is what nodes need to have an identity provider confirm a session.
 type ProviderSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	RefreshToken  []byte                 `protobuf:"bytes,1,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"` // encrypted by the node; at most contract.MaxRefreshTokenBytes
-	DueMs         int64                  `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`                     // when the session is next revalidated; positive
+	Tokens        []byte                 `protobuf:"bytes,1,opt,name=tokens,proto3" json:"tokens,omitempty"`             // encrypted by the node; at most contract.MaxProviderTokensBytes
+	DueMs         int64                  `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"` // when the session is next revalidated; positive
+	Unconfirmed   bool                   `protobuf:"varint,3,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`  // the last revalidation had no result, or none is possible
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2895,9 +2968,9 @@ func (*ProviderSession) Descriptor() ([]byte, []int) {
 	return file_fsm_proto_rawDescGZIP(), []int{14}
 }
 
-func (x *ProviderSession) GetRefreshToken() []byte {
+func (x *ProviderSession) GetTokens() []byte {
 	if x != nil {
-		return x.RefreshToken
+		return x.Tokens
 	}
 	return nil
 }
@@ -2909,15 +2982,26 @@ func (x *ProviderSession) GetDueMs() int64 {
 	return 0
 }
 
+func (x *ProviderSession) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
 // RevalidateSession records an identity provider's response about a session. Nodes send it on their own, so it has no
-// caller. It does nothing if the session has ended, or is not due at due_ms.
+// caller. It does nothing if the session has ended, or is not due at due_ms. Result: count, of the sessions affected.
 type RevalidateSession struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	DueMs         int64                  `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
-	Provider      *ProviderSession       `protobuf:"bytes,3,opt,name=provider,proto3" json:"provider,omitempty"` // absent = revoke the session
-	Claims        *Claims                `protobuf:"bytes,4,opt,name=claims,proto3" json:"claims,omitempty"`     // absent = the claims and roles are unchanged
-	Roles         *RoleList              `protobuf:"bytes,5,opt,name=roles,proto3" json:"roles,omitempty"`       // with claims: the session loses all other roles
+	state    protoimpl.MessageState    `protogen:"open.v1"`
+	Id       []byte                    `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	DueMs    int64                     `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	Provider *ProviderSession          `protobuf:"bytes,3,opt,name=provider,proto3" json:"provider,omitempty"`                                                 // absent = revoke the session
+	Claims   *Claims                   `protobuf:"bytes,4,opt,name=claims,proto3" json:"claims,omitempty"`                                                     // absent = the claims and roles are unchanged
+	Roles    *RoleList                 `protobuf:"bytes,5,opt,name=roles,proto3" json:"roles,omitempty"`                                                       // with claims: the session loses all other roles
+	Refusal  RevalidateSession_Refusal `protobuf:"varint,6,opt,name=refusal,proto3,enum=hydrastore.fsm.v1.RevalidateSession_Refusal" json:"refusal,omitempty"` // without provider: why the session is revoked
+	// The provider keeps one refresh token per user, so the command also applies to the other sessions of the same user
+	// and subject.
+	SharesTokens  bool `protobuf:"varint,7,opt,name=shares_tokens,json=sharesTokens,proto3" json:"shares_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2985,6 +3069,20 @@ func (x *RevalidateSession) GetRoles() *RoleList {
 		return x.Roles
 	}
 	return nil
+}
+
+func (x *RevalidateSession) GetRefusal() RevalidateSession_Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return RevalidateSession_REFUSAL_PROVIDER
+}
+
+func (x *RevalidateSession) GetSharesTokens() bool {
+	if x != nil {
+		return x.SharesTokens
+	}
+	return false
 }
 
 // Claims are what an external authenticator states about the user of one session. See session.UserInfo for the limits.
@@ -9498,7 +9596,8 @@ type LoginFailed struct {
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // "" if no account has the given name, which may be a misplaced password
 	Address       []byte                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	Reason        LoginFailed_Reason     `protobuf:"varint,3,opt,name=reason,proto3,enum=hydrastore.fsm.v1.LoginFailed_Reason" json:"reason,omitempty"`
-	Count         uint64                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"` // with REASON_UNREPORTED: the failures that came too fast for individual reports; otherwise 0
+	Count         uint64                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`      // with REASON_UNREPORTED: the failures that came too fast for individual reports; otherwise 0
+	Subject       string                 `protobuf:"bytes,170,opt,name=subject,proto3" json:"subject,omitempty"` // the claim sub, if an identity provider has authenticated the user
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9559,6 +9658,13 @@ func (x *LoginFailed) GetCount() uint64 {
 		return x.Count
 	}
 	return 0
+}
+
+func (x *LoginFailed) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
 }
 
 // Rejection is the encoded session.Error of a command that had no effect.
@@ -10385,22 +10491,30 @@ const file_fsm_proto_rawDesc = "" +
 	"realmUsers\x12\x1d\n" +
 	"\n" +
 	"token_hash\x18\x05 \x01(\fR\ttokenHash\x12&\n" +
-	"\x0ftoken_expiry_ms\x18\x06 \x01(\x03R\rtokenExpiryMs\"\xf6\x01\n" +
+	"\x0ftoken_expiry_ms\x18\x06 \x01(\x03R\rtokenExpiryMs\"\x9c\x02\n" +
 	"\rExternalLogin\x12#\n" +
 	"\rgrants_policy\x18\x01 \x01(\bR\fgrantsPolicy\x121\n" +
 	"\x05roles\x18\x02 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\x122\n" +
 	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\x12?\n" +
 	"\bprovider\x18\xab\x01 \x01(\v2\".hydrastore.fsm.v1.ProviderSessionR\bprovider\x12\x18\n" +
-	"\aauth_ms\x18\xac\x01 \x01(\x03R\x06authMs\"M\n" +
-	"\x0fProviderSession\x12#\n" +
-	"\rrefresh_token\x18\x01 \x01(\fR\frefreshToken\x12\x15\n" +
-	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\"\xe0\x01\n" +
+	"\aauth_ms\x18\xac\x01 \x01(\x03R\x06authMs\x12$\n" +
+	"\rshares_tokens\x18\xad\x01 \x01(\bR\fsharesTokens\"b\n" +
+	"\x0fProviderSession\x12\x16\n" +
+	"\x06tokens\x18\x01 \x01(\fR\x06tokens\x12\x15\n" +
+	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12 \n" +
+	"\vunconfirmed\x18\x03 \x01(\bR\vunconfirmed\"\x9c\x03\n" +
 	"\x11RevalidateSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12>\n" +
 	"\bprovider\x18\x03 \x01(\v2\".hydrastore.fsm.v1.ProviderSessionR\bprovider\x121\n" +
 	"\x06claims\x18\x04 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\x121\n" +
-	"\x05roles\x18\x05 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\"S\n" +
+	"\x05roles\x18\x05 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\x12F\n" +
+	"\arefusal\x18\x06 \x01(\x0e2,.hydrastore.fsm.v1.RevalidateSession.RefusalR\arefusal\x12#\n" +
+	"\rshares_tokens\x18\a \x01(\bR\fsharesTokens\"M\n" +
+	"\aRefusal\x12\x14\n" +
+	"\x10REFUSAL_PROVIDER\x10\x00\x12\x17\n" +
+	"\x13REFUSAL_NOT_ALLOWED\x10\x01\x12\x13\n" +
+	"\x0fREFUSAL_RENAMED\x10\x02\"S\n" +
 	"\x06Claims\x12\x14\n" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x1b\n" +
@@ -11018,12 +11132,13 @@ const file_fsm_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"\x06\n" +
 	"\x04NoOp\"A\n" +
 	"\fReportBackup\x121\n" +
-	"\x06caller\x18\x01 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"\x99\x03\n" +
+	"\x06caller\x18\x01 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"\xbb\x04\n" +
 	"\vLoginFailed\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12=\n" +
 	"\x06reason\x18\x03 \x01(\x0e2%.hydrastore.fsm.v1.LoginFailed.ReasonR\x06reason\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x04R\x05count\"\x86\x02\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x19\n" +
+	"\asubject\x18\xaa\x01 \x01(\tR\asubject\"\x8d\x03\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REASON_UNKNOWN_USER\x10\x01\x12\x16\n" +
@@ -11034,7 +11149,12 @@ const file_fsm_proto_rawDesc = "" +
 	"\x10REASON_DIRECTORY\x102\x12\x14\n" +
 	"\x10REASON_CHALLENGE\x10Z\x12\x16\n" +
 	"\x12REASON_NO_VERIFIER\x10[\x12\x14\n" +
-	"\x10REASON_THROTTLED\x10\x06\x12\x18\n" +
+	"\x10REASON_THROTTLED\x10\x06\x12\x17\n" +
+	"\x12REASON_NOT_ALLOWED\x10\xaa\x01\x12\x1a\n" +
+	"\x15REASON_INVALID_CLAIMS\x10\xab\x01\x12\x19\n" +
+	"\x14REASON_GROUP_OVERAGE\x10\xac\x01\x12\x18\n" +
+	"\x13REASON_NO_AUTH_TIME\x10\xad\x01\x12\x1b\n" +
+	"\x16REASON_NO_CONSOLE_ROLE\x10\xae\x01\x12\x18\n" +
 	"\x14REASON_SECOND_FACTOR\x10\\\"\xae\x01\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
@@ -11163,307 +11283,309 @@ func file_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_proto_rawDescData
 }
 
-var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
+var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
 var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
 var file_fsm_proto_goTypes = []any{
-	(Role)(0),                    // 0: hydrastore.fsm.v1.Role
-	(AttributesWriter)(0),        // 1: hydrastore.fsm.v1.AttributesWriter
-	(AddressBinding)(0),          // 2: hydrastore.fsm.v1.AddressBinding
-	(KeyFormat)(0),               // 3: hydrastore.fsm.v1.KeyFormat
-	(DeviceBinding)(0),           // 4: hydrastore.fsm.v1.DeviceBinding
-	(OnLimit)(0),                 // 5: hydrastore.fsm.v1.OnLimit
-	(Outdated)(0),                // 6: hydrastore.fsm.v1.Outdated
-	(Method)(0),                  // 7: hydrastore.fsm.v1.Method
-	(PutUser_Mode)(0),            // 8: hydrastore.fsm.v1.PutUser.Mode
-	(PutSecondFactors_Reason)(0), // 9: hydrastore.fsm.v1.PutSecondFactors.Reason
-	(PutPolicy_Mode)(0),          // 10: hydrastore.fsm.v1.PutPolicy.Mode
-	(LoginFailed_Reason)(0),      // 11: hydrastore.fsm.v1.LoginFailed.Reason
-	(*Entry)(nil),                // 12: hydrastore.fsm.v1.Entry
-	(*Batch)(nil),                // 13: hydrastore.fsm.v1.Batch
-	(*Command)(nil),              // 14: hydrastore.fsm.v1.Command
-	(*Chunk)(nil),                // 15: hydrastore.fsm.v1.Chunk
-	(*ReportMemory)(nil),         // 16: hydrastore.fsm.v1.ReportMemory
-	(*Caller)(nil),               // 17: hydrastore.fsm.v1.Caller
-	(*VerifiedUser)(nil),         // 18: hydrastore.fsm.v1.VerifiedUser
-	(*Attribute)(nil),            // 19: hydrastore.fsm.v1.Attribute
-	(*Idempotency)(nil),          // 20: hydrastore.fsm.v1.Idempotency
-	(*CreateSession)(nil),        // 21: hydrastore.fsm.v1.CreateSession
-	(*DelegateSession)(nil),      // 22: hydrastore.fsm.v1.DelegateSession
-	(*RedeemSiteCode)(nil),       // 23: hydrastore.fsm.v1.RedeemSiteCode
-	(*RevokeIdentity)(nil),       // 24: hydrastore.fsm.v1.RevokeIdentity
-	(*ExternalLogin)(nil),        // 25: hydrastore.fsm.v1.ExternalLogin
-	(*ProviderSession)(nil),      // 26: hydrastore.fsm.v1.ProviderSession
-	(*RevalidateSession)(nil),    // 27: hydrastore.fsm.v1.RevalidateSession
-	(*Claims)(nil),               // 28: hydrastore.fsm.v1.Claims
-	(*TouchSession)(nil),         // 29: hydrastore.fsm.v1.TouchSession
-	(*TouchBatch)(nil),           // 30: hydrastore.fsm.v1.TouchBatch
-	(*Touch)(nil),                // 31: hydrastore.fsm.v1.Touch
-	(*TimestampUpdate)(nil),      // 32: hydrastore.fsm.v1.TimestampUpdate
-	(*TimestampChange)(nil),      // 33: hydrastore.fsm.v1.TimestampChange
-	(*AttributeChange)(nil),      // 34: hydrastore.fsm.v1.AttributeChange
-	(*PatchAttributes)(nil),      // 35: hydrastore.fsm.v1.PatchAttributes
-	(*AlterSession)(nil),         // 36: hydrastore.fsm.v1.AlterSession
-	(*PatchPreferences)(nil),     // 37: hydrastore.fsm.v1.PatchPreferences
-	(*RotateSession)(nil),        // 38: hydrastore.fsm.v1.RotateSession
-	(*Reauthentication)(nil),     // 39: hydrastore.fsm.v1.Reauthentication
-	(*RevokeSession)(nil),        // 40: hydrastore.fsm.v1.RevokeSession
-	(*RevokeSessions)(nil),       // 41: hydrastore.fsm.v1.RevokeSessions
-	(*RevokeUserSessions)(nil),   // 42: hydrastore.fsm.v1.RevokeUserSessions
-	(*BindDevice)(nil),           // 43: hydrastore.fsm.v1.BindDevice
-	(*RotateByDevice)(nil),       // 44: hydrastore.fsm.v1.RotateByDevice
-	(*RoleList)(nil),             // 45: hydrastore.fsm.v1.RoleList
-	(*NameList)(nil),             // 46: hydrastore.fsm.v1.NameList
-	(*PutUser)(nil),              // 47: hydrastore.fsm.v1.PutUser
-	(*UpgradePassword)(nil),      // 48: hydrastore.fsm.v1.UpgradePassword
-	(*SecondFactors)(nil),        // 49: hydrastore.fsm.v1.SecondFactors
-	(*Passkey)(nil),              // 50: hydrastore.fsm.v1.Passkey
-	(*PutSecondFactors)(nil),     // 51: hydrastore.fsm.v1.PutSecondFactors
-	(*DeleteUser)(nil),           // 52: hydrastore.fsm.v1.DeleteUser
-	(*PutPolicy)(nil),            // 53: hydrastore.fsm.v1.PutPolicy
-	(*PutLimits)(nil),            // 54: hydrastore.fsm.v1.PutLimits
-	(*DeletePolicy)(nil),         // 55: hydrastore.fsm.v1.DeletePolicy
-	(*AttemptLimit)(nil),         // 56: hydrastore.fsm.v1.AttemptLimit
-	(*TakeAttempt)(nil),          // 57: hydrastore.fsm.v1.TakeAttempt
-	(*Attempt)(nil),              // 58: hydrastore.fsm.v1.Attempt
-	(*RefundAttempt)(nil),        // 59: hydrastore.fsm.v1.RefundAttempt
-	(*ResetAttempts)(nil),        // 60: hydrastore.fsm.v1.ResetAttempts
-	(*PutSealKey)(nil),           // 61: hydrastore.fsm.v1.PutSealKey
-	(*HoldSealKeys)(nil),         // 62: hydrastore.fsm.v1.HoldSealKeys
-	(*QuerySealKeys)(nil),        // 63: hydrastore.fsm.v1.QuerySealKeys
-	(*ReplySealKeys)(nil),        // 64: hydrastore.fsm.v1.ReplySealKeys
-	(*SealedChange)(nil),         // 65: hydrastore.fsm.v1.SealedChange
-	(*ReplaceSealed)(nil),        // 66: hydrastore.fsm.v1.ReplaceSealed
-	(*PutChallengeSecret)(nil),   // 67: hydrastore.fsm.v1.PutChallengeSecret
-	(*UseChallenge)(nil),         // 68: hydrastore.fsm.v1.UseChallenge
-	(*HoldLease)(nil),            // 69: hydrastore.fsm.v1.HoldLease
-	(*BeginImport)(nil),          // 70: hydrastore.fsm.v1.BeginImport
-	(*ImportRevisions)(nil),      // 71: hydrastore.fsm.v1.ImportRevisions
-	(*ImportUsers)(nil),          // 72: hydrastore.fsm.v1.ImportUsers
-	(*ImportSessions)(nil),       // 73: hydrastore.fsm.v1.ImportSessions
-	(*FinishImport)(nil),         // 74: hydrastore.fsm.v1.FinishImport
-	(*CloseCluster)(nil),         // 75: hydrastore.fsm.v1.CloseCluster
-	(*LeaveCluster)(nil),         // 76: hydrastore.fsm.v1.LeaveCluster
-	(*OpenCluster)(nil),          // 77: hydrastore.fsm.v1.OpenCluster
-	(*StoredPolicy)(nil),         // 78: hydrastore.fsm.v1.StoredPolicy
-	(*StoredRevisions)(nil),      // 79: hydrastore.fsm.v1.StoredRevisions
-	(*StoredLifetime)(nil),       // 80: hydrastore.fsm.v1.StoredLifetime
-	(*StoredSealKey)(nil),        // 81: hydrastore.fsm.v1.StoredSealKey
-	(*StoredLimits)(nil),         // 82: hydrastore.fsm.v1.StoredLimits
-	(*StoredUser)(nil),           // 83: hydrastore.fsm.v1.StoredUser
-	(*StoredAccount)(nil),        // 84: hydrastore.fsm.v1.StoredAccount
-	(*StoredApplication)(nil),    // 85: hydrastore.fsm.v1.StoredApplication
-	(*StoredSession)(nil),        // 86: hydrastore.fsm.v1.StoredSession
-	(*StoredDevice)(nil),         // 87: hydrastore.fsm.v1.StoredDevice
-	(*StoredValue)(nil),          // 88: hydrastore.fsm.v1.StoredValue
-	(*RetiredKey)(nil),           // 89: hydrastore.fsm.v1.RetiredKey
-	(*StoredKey)(nil),            // 90: hydrastore.fsm.v1.StoredKey
-	(*Tombstone)(nil),            // 91: hydrastore.fsm.v1.Tombstone
-	(*ImportKeys)(nil),           // 92: hydrastore.fsm.v1.ImportKeys
-	(*ApplicationSettings)(nil),  // 93: hydrastore.fsm.v1.ApplicationSettings
-	(*PutApplication)(nil),       // 94: hydrastore.fsm.v1.PutApplication
-	(*DeclareKeys)(nil),          // 95: hydrastore.fsm.v1.DeclareKeys
-	(*DeleteApplication)(nil),    // 96: hydrastore.fsm.v1.DeleteApplication
-	(*Transact)(nil),             // 97: hydrastore.fsm.v1.Transact
-	(*Transaction)(nil),          // 98: hydrastore.fsm.v1.Transaction
-	(*Operation)(nil),            // 99: hydrastore.fsm.v1.Operation
-	(*OwnerHint)(nil),            // 100: hydrastore.fsm.v1.OwnerHint
-	(*Classify)(nil),             // 101: hydrastore.fsm.v1.Classify
-	(*Watch)(nil),                // 102: hydrastore.fsm.v1.Watch
-	(*Incident)(nil),             // 103: hydrastore.fsm.v1.Incident
-	(*TransactResult)(nil),       // 104: hydrastore.fsm.v1.TransactResult
-	(*Outcome)(nil),              // 105: hydrastore.fsm.v1.Outcome
-	(*KeyName)(nil),              // 106: hydrastore.fsm.v1.KeyName
-	(*LoadedSession)(nil),        // 107: hydrastore.fsm.v1.LoadedSession
-	(*Reply)(nil),                // 108: hydrastore.fsm.v1.Reply
-	(*SetFormatLevel)(nil),       // 109: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),                 // 110: hydrastore.fsm.v1.NoOp
-	(*ReportBackup)(nil),         // 111: hydrastore.fsm.v1.ReportBackup
-	(*LoginFailed)(nil),          // 112: hydrastore.fsm.v1.LoginFailed
-	(*Rejection)(nil),            // 113: hydrastore.fsm.v1.Rejection
-	(*Successor)(nil),            // 114: hydrastore.fsm.v1.Successor
-	(*Result)(nil),               // 115: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),         // 116: hydrastore.fsm.v1.SessionState
+	(Role)(0),                      // 0: hydrastore.fsm.v1.Role
+	(AttributesWriter)(0),          // 1: hydrastore.fsm.v1.AttributesWriter
+	(AddressBinding)(0),            // 2: hydrastore.fsm.v1.AddressBinding
+	(KeyFormat)(0),                 // 3: hydrastore.fsm.v1.KeyFormat
+	(DeviceBinding)(0),             // 4: hydrastore.fsm.v1.DeviceBinding
+	(OnLimit)(0),                   // 5: hydrastore.fsm.v1.OnLimit
+	(Outdated)(0),                  // 6: hydrastore.fsm.v1.Outdated
+	(Method)(0),                    // 7: hydrastore.fsm.v1.Method
+	(RevalidateSession_Refusal)(0), // 8: hydrastore.fsm.v1.RevalidateSession.Refusal
+	(PutUser_Mode)(0),              // 9: hydrastore.fsm.v1.PutUser.Mode
+	(PutSecondFactors_Reason)(0),   // 10: hydrastore.fsm.v1.PutSecondFactors.Reason
+	(PutPolicy_Mode)(0),            // 11: hydrastore.fsm.v1.PutPolicy.Mode
+	(LoginFailed_Reason)(0),        // 12: hydrastore.fsm.v1.LoginFailed.Reason
+	(*Entry)(nil),                  // 13: hydrastore.fsm.v1.Entry
+	(*Batch)(nil),                  // 14: hydrastore.fsm.v1.Batch
+	(*Command)(nil),                // 15: hydrastore.fsm.v1.Command
+	(*Chunk)(nil),                  // 16: hydrastore.fsm.v1.Chunk
+	(*ReportMemory)(nil),           // 17: hydrastore.fsm.v1.ReportMemory
+	(*Caller)(nil),                 // 18: hydrastore.fsm.v1.Caller
+	(*VerifiedUser)(nil),           // 19: hydrastore.fsm.v1.VerifiedUser
+	(*Attribute)(nil),              // 20: hydrastore.fsm.v1.Attribute
+	(*Idempotency)(nil),            // 21: hydrastore.fsm.v1.Idempotency
+	(*CreateSession)(nil),          // 22: hydrastore.fsm.v1.CreateSession
+	(*DelegateSession)(nil),        // 23: hydrastore.fsm.v1.DelegateSession
+	(*RedeemSiteCode)(nil),         // 24: hydrastore.fsm.v1.RedeemSiteCode
+	(*RevokeIdentity)(nil),         // 25: hydrastore.fsm.v1.RevokeIdentity
+	(*ExternalLogin)(nil),          // 26: hydrastore.fsm.v1.ExternalLogin
+	(*ProviderSession)(nil),        // 27: hydrastore.fsm.v1.ProviderSession
+	(*RevalidateSession)(nil),      // 28: hydrastore.fsm.v1.RevalidateSession
+	(*Claims)(nil),                 // 29: hydrastore.fsm.v1.Claims
+	(*TouchSession)(nil),           // 30: hydrastore.fsm.v1.TouchSession
+	(*TouchBatch)(nil),             // 31: hydrastore.fsm.v1.TouchBatch
+	(*Touch)(nil),                  // 32: hydrastore.fsm.v1.Touch
+	(*TimestampUpdate)(nil),        // 33: hydrastore.fsm.v1.TimestampUpdate
+	(*TimestampChange)(nil),        // 34: hydrastore.fsm.v1.TimestampChange
+	(*AttributeChange)(nil),        // 35: hydrastore.fsm.v1.AttributeChange
+	(*PatchAttributes)(nil),        // 36: hydrastore.fsm.v1.PatchAttributes
+	(*AlterSession)(nil),           // 37: hydrastore.fsm.v1.AlterSession
+	(*PatchPreferences)(nil),       // 38: hydrastore.fsm.v1.PatchPreferences
+	(*RotateSession)(nil),          // 39: hydrastore.fsm.v1.RotateSession
+	(*Reauthentication)(nil),       // 40: hydrastore.fsm.v1.Reauthentication
+	(*RevokeSession)(nil),          // 41: hydrastore.fsm.v1.RevokeSession
+	(*RevokeSessions)(nil),         // 42: hydrastore.fsm.v1.RevokeSessions
+	(*RevokeUserSessions)(nil),     // 43: hydrastore.fsm.v1.RevokeUserSessions
+	(*BindDevice)(nil),             // 44: hydrastore.fsm.v1.BindDevice
+	(*RotateByDevice)(nil),         // 45: hydrastore.fsm.v1.RotateByDevice
+	(*RoleList)(nil),               // 46: hydrastore.fsm.v1.RoleList
+	(*NameList)(nil),               // 47: hydrastore.fsm.v1.NameList
+	(*PutUser)(nil),                // 48: hydrastore.fsm.v1.PutUser
+	(*UpgradePassword)(nil),        // 49: hydrastore.fsm.v1.UpgradePassword
+	(*SecondFactors)(nil),          // 50: hydrastore.fsm.v1.SecondFactors
+	(*Passkey)(nil),                // 51: hydrastore.fsm.v1.Passkey
+	(*PutSecondFactors)(nil),       // 52: hydrastore.fsm.v1.PutSecondFactors
+	(*DeleteUser)(nil),             // 53: hydrastore.fsm.v1.DeleteUser
+	(*PutPolicy)(nil),              // 54: hydrastore.fsm.v1.PutPolicy
+	(*PutLimits)(nil),              // 55: hydrastore.fsm.v1.PutLimits
+	(*DeletePolicy)(nil),           // 56: hydrastore.fsm.v1.DeletePolicy
+	(*AttemptLimit)(nil),           // 57: hydrastore.fsm.v1.AttemptLimit
+	(*TakeAttempt)(nil),            // 58: hydrastore.fsm.v1.TakeAttempt
+	(*Attempt)(nil),                // 59: hydrastore.fsm.v1.Attempt
+	(*RefundAttempt)(nil),          // 60: hydrastore.fsm.v1.RefundAttempt
+	(*ResetAttempts)(nil),          // 61: hydrastore.fsm.v1.ResetAttempts
+	(*PutSealKey)(nil),             // 62: hydrastore.fsm.v1.PutSealKey
+	(*HoldSealKeys)(nil),           // 63: hydrastore.fsm.v1.HoldSealKeys
+	(*QuerySealKeys)(nil),          // 64: hydrastore.fsm.v1.QuerySealKeys
+	(*ReplySealKeys)(nil),          // 65: hydrastore.fsm.v1.ReplySealKeys
+	(*SealedChange)(nil),           // 66: hydrastore.fsm.v1.SealedChange
+	(*ReplaceSealed)(nil),          // 67: hydrastore.fsm.v1.ReplaceSealed
+	(*PutChallengeSecret)(nil),     // 68: hydrastore.fsm.v1.PutChallengeSecret
+	(*UseChallenge)(nil),           // 69: hydrastore.fsm.v1.UseChallenge
+	(*HoldLease)(nil),              // 70: hydrastore.fsm.v1.HoldLease
+	(*BeginImport)(nil),            // 71: hydrastore.fsm.v1.BeginImport
+	(*ImportRevisions)(nil),        // 72: hydrastore.fsm.v1.ImportRevisions
+	(*ImportUsers)(nil),            // 73: hydrastore.fsm.v1.ImportUsers
+	(*ImportSessions)(nil),         // 74: hydrastore.fsm.v1.ImportSessions
+	(*FinishImport)(nil),           // 75: hydrastore.fsm.v1.FinishImport
+	(*CloseCluster)(nil),           // 76: hydrastore.fsm.v1.CloseCluster
+	(*LeaveCluster)(nil),           // 77: hydrastore.fsm.v1.LeaveCluster
+	(*OpenCluster)(nil),            // 78: hydrastore.fsm.v1.OpenCluster
+	(*StoredPolicy)(nil),           // 79: hydrastore.fsm.v1.StoredPolicy
+	(*StoredRevisions)(nil),        // 80: hydrastore.fsm.v1.StoredRevisions
+	(*StoredLifetime)(nil),         // 81: hydrastore.fsm.v1.StoredLifetime
+	(*StoredSealKey)(nil),          // 82: hydrastore.fsm.v1.StoredSealKey
+	(*StoredLimits)(nil),           // 83: hydrastore.fsm.v1.StoredLimits
+	(*StoredUser)(nil),             // 84: hydrastore.fsm.v1.StoredUser
+	(*StoredAccount)(nil),          // 85: hydrastore.fsm.v1.StoredAccount
+	(*StoredApplication)(nil),      // 86: hydrastore.fsm.v1.StoredApplication
+	(*StoredSession)(nil),          // 87: hydrastore.fsm.v1.StoredSession
+	(*StoredDevice)(nil),           // 88: hydrastore.fsm.v1.StoredDevice
+	(*StoredValue)(nil),            // 89: hydrastore.fsm.v1.StoredValue
+	(*RetiredKey)(nil),             // 90: hydrastore.fsm.v1.RetiredKey
+	(*StoredKey)(nil),              // 91: hydrastore.fsm.v1.StoredKey
+	(*Tombstone)(nil),              // 92: hydrastore.fsm.v1.Tombstone
+	(*ImportKeys)(nil),             // 93: hydrastore.fsm.v1.ImportKeys
+	(*ApplicationSettings)(nil),    // 94: hydrastore.fsm.v1.ApplicationSettings
+	(*PutApplication)(nil),         // 95: hydrastore.fsm.v1.PutApplication
+	(*DeclareKeys)(nil),            // 96: hydrastore.fsm.v1.DeclareKeys
+	(*DeleteApplication)(nil),      // 97: hydrastore.fsm.v1.DeleteApplication
+	(*Transact)(nil),               // 98: hydrastore.fsm.v1.Transact
+	(*Transaction)(nil),            // 99: hydrastore.fsm.v1.Transaction
+	(*Operation)(nil),              // 100: hydrastore.fsm.v1.Operation
+	(*OwnerHint)(nil),              // 101: hydrastore.fsm.v1.OwnerHint
+	(*Classify)(nil),               // 102: hydrastore.fsm.v1.Classify
+	(*Watch)(nil),                  // 103: hydrastore.fsm.v1.Watch
+	(*Incident)(nil),               // 104: hydrastore.fsm.v1.Incident
+	(*TransactResult)(nil),         // 105: hydrastore.fsm.v1.TransactResult
+	(*Outcome)(nil),                // 106: hydrastore.fsm.v1.Outcome
+	(*KeyName)(nil),                // 107: hydrastore.fsm.v1.KeyName
+	(*LoadedSession)(nil),          // 108: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),                  // 109: hydrastore.fsm.v1.Reply
+	(*SetFormatLevel)(nil),         // 110: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                   // 111: hydrastore.fsm.v1.NoOp
+	(*ReportBackup)(nil),           // 112: hydrastore.fsm.v1.ReportBackup
+	(*LoginFailed)(nil),            // 113: hydrastore.fsm.v1.LoginFailed
+	(*Rejection)(nil),              // 114: hydrastore.fsm.v1.Rejection
+	(*Successor)(nil),              // 115: hydrastore.fsm.v1.Successor
+	(*Result)(nil),                 // 116: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),           // 117: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
-	13,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
-	14,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
-	21,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
-	29,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
-	35,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
-	40,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
-	41,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
-	42,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
-	47,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
-	52,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
-	53,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	55,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	109, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	110, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
-	30,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
-	54,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
-	38,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
-	48,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
-	57,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
-	59,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
-	60,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
-	61,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
-	62,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	66,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
-	63,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
-	64,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
-	112, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	111, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
-	67,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	68,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
-	36,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
-	37,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
-	51,  // 32: hydrastore.fsm.v1.Command.put_second_factors:type_name -> hydrastore.fsm.v1.PutSecondFactors
-	70,  // 33: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
-	72,  // 34: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
-	73,  // 35: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
-	74,  // 36: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
-	75,  // 37: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
-	77,  // 38: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
-	71,  // 39: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
-	76,  // 40: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
-	94,  // 41: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
-	96,  // 42: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
-	95,  // 43: hydrastore.fsm.v1.Command.declare_keys:type_name -> hydrastore.fsm.v1.DeclareKeys
-	97,  // 44: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
-	92,  // 45: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
-	101, // 46: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
-	22,  // 47: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
-	24,  // 48: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
-	23,  // 49: hydrastore.fsm.v1.Command.redeem_site_code:type_name -> hydrastore.fsm.v1.RedeemSiteCode
-	27,  // 50: hydrastore.fsm.v1.Command.revalidate_session:type_name -> hydrastore.fsm.v1.RevalidateSession
-	43,  // 51: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	44,  // 52: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	69,  // 53: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
-	15,  // 54: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
-	16,  // 55: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
+	14,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
+	15,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
+	22,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
+	30,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
+	36,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
+	41,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
+	42,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
+	43,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
+	48,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
+	53,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
+	54,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	56,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
+	110, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	111, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	31,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
+	55,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
+	39,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
+	49,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
+	58,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
+	60,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
+	61,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
+	62,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
+	63,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	67,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
+	64,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
+	65,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
+	113, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	112, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
+	68,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	69,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
+	37,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
+	38,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
+	52,  // 32: hydrastore.fsm.v1.Command.put_second_factors:type_name -> hydrastore.fsm.v1.PutSecondFactors
+	71,  // 33: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
+	73,  // 34: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
+	74,  // 35: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
+	75,  // 36: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
+	76,  // 37: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
+	78,  // 38: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
+	72,  // 39: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
+	77,  // 40: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
+	95,  // 41: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
+	97,  // 42: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
+	96,  // 43: hydrastore.fsm.v1.Command.declare_keys:type_name -> hydrastore.fsm.v1.DeclareKeys
+	98,  // 44: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
+	93,  // 45: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	102, // 46: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
+	23,  // 47: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
+	25,  // 48: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
+	24,  // 49: hydrastore.fsm.v1.Command.redeem_site_code:type_name -> hydrastore.fsm.v1.RedeemSiteCode
+	28,  // 50: hydrastore.fsm.v1.Command.revalidate_session:type_name -> hydrastore.fsm.v1.RevalidateSession
+	44,  // 51: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	45,  // 52: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	70,  // 53: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	16,  // 54: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
+	17,  // 55: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
 	0,   // 56: hydrastore.fsm.v1.Caller.any_of:type_name -> hydrastore.fsm.v1.Role
-	18,  // 57: hydrastore.fsm.v1.Caller.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
-	17,  // 58: hydrastore.fsm.v1.CreateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	19,  // 59: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	20,  // 60: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
+	19,  // 57: hydrastore.fsm.v1.Caller.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
+	18,  // 58: hydrastore.fsm.v1.CreateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	20,  // 59: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	21,  // 60: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
 	3,   // 61: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	25,  // 62: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
-	19,  // 63: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	58,  // 64: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	17,  // 65: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	26,  // 62: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
+	20,  // 63: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
+	59,  // 64: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	18,  // 65: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
 	0,   // 66: hydrastore.fsm.v1.DelegateSession.roles:type_name -> hydrastore.fsm.v1.Role
-	17,  // 67: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
-	45,  // 68: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	28,  // 69: hydrastore.fsm.v1.ExternalLogin.claims:type_name -> hydrastore.fsm.v1.Claims
-	26,  // 70: hydrastore.fsm.v1.ExternalLogin.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	26,  // 71: hydrastore.fsm.v1.RevalidateSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	28,  // 72: hydrastore.fsm.v1.RevalidateSession.claims:type_name -> hydrastore.fsm.v1.Claims
-	45,  // 73: hydrastore.fsm.v1.RevalidateSession.roles:type_name -> hydrastore.fsm.v1.RoleList
-	17,  // 74: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	31,  // 75: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
-	32,  // 76: hydrastore.fsm.v1.Touch.timestamps:type_name -> hydrastore.fsm.v1.TimestampUpdate
-	33,  // 77: hydrastore.fsm.v1.TimestampUpdate.changes:type_name -> hydrastore.fsm.v1.TimestampChange
-	34,  // 78: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	17,  // 79: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 80: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	34,  // 81: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	34,  // 82: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	17,  // 83: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	39,  // 84: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	45,  // 85: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	28,  // 86: hydrastore.fsm.v1.Reauthentication.claims:type_name -> hydrastore.fsm.v1.Claims
-	17,  // 87: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 88: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 89: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 90: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	8,   // 91: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	45,  // 92: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	46,  // 93: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	17,  // 94: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	46,  // 95: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
-	46,  // 96: hydrastore.fsm.v1.PutUser.sites:type_name -> hydrastore.fsm.v1.NameList
-	50,  // 97: hydrastore.fsm.v1.SecondFactors.passkeys:type_name -> hydrastore.fsm.v1.Passkey
-	49,  // 98: hydrastore.fsm.v1.PutSecondFactors.factors:type_name -> hydrastore.fsm.v1.SecondFactors
-	9,   // 99: hydrastore.fsm.v1.PutSecondFactors.reason:type_name -> hydrastore.fsm.v1.PutSecondFactors.Reason
-	17,  // 100: hydrastore.fsm.v1.PutSecondFactors.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 101: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	10,  // 102: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 103: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	17,  // 104: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	2,   // 105: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 106: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 107: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 108: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 109: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	17,  // 110: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 111: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	56,  // 112: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	56,  // 113: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	56,  // 114: hydrastore.fsm.v1.TakeAttempt.per_account:type_name -> hydrastore.fsm.v1.AttemptLimit
-	58,  // 115: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	17,  // 116: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
-	81,  // 117: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	65,  // 118: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	78,  // 119: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
-	81,  // 120: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	82,  // 121: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
-	79,  // 122: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
-	83,  // 123: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
-	86,  // 124: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
-	53,  // 125: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	80,  // 126: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
-	5,   // 127: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	19,  // 128: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	84,  // 129: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
-	49,  // 130: hydrastore.fsm.v1.StoredUser.second_factors:type_name -> hydrastore.fsm.v1.SecondFactors
-	0,   // 131: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	85,  // 132: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
-	93,  // 133: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	0,   // 134: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 135: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
-	19,  // 136: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	89,  // 137: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
-	88,  // 138: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
-	87,  // 139: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
-	28,  // 140: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
-	26,  // 141: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	90,  // 142: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	91,  // 143: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
-	93,  // 144: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	21,  // 145: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	17,  // 146: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 147: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
-	17,  // 148: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 149: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 150: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
-	98,  // 151: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	103, // 152: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	99,  // 153: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	102, // 154: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	100, // 155: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	105, // 156: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	108, // 157: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	107, // 158: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	106, // 159: hydrastore.fsm.v1.Outcome.unparsed:type_name -> hydrastore.fsm.v1.KeyName
-	108, // 160: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	17,  // 161: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	11,  // 162: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 163: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	113, // 164: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	116, // 165: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	58,  // 166: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	104, // 167: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	114, // 168: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 169: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	19,  // 170: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 171: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 172: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 173: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	174, // [174:174] is the sub-list for method output_type
-	174, // [174:174] is the sub-list for method input_type
-	174, // [174:174] is the sub-list for extension type_name
-	174, // [174:174] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	18,  // 67: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
+	46,  // 68: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	29,  // 69: hydrastore.fsm.v1.ExternalLogin.claims:type_name -> hydrastore.fsm.v1.Claims
+	27,  // 70: hydrastore.fsm.v1.ExternalLogin.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	27,  // 71: hydrastore.fsm.v1.RevalidateSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	29,  // 72: hydrastore.fsm.v1.RevalidateSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	46,  // 73: hydrastore.fsm.v1.RevalidateSession.roles:type_name -> hydrastore.fsm.v1.RoleList
+	8,   // 74: hydrastore.fsm.v1.RevalidateSession.refusal:type_name -> hydrastore.fsm.v1.RevalidateSession.Refusal
+	18,  // 75: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	32,  // 76: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
+	33,  // 77: hydrastore.fsm.v1.Touch.timestamps:type_name -> hydrastore.fsm.v1.TimestampUpdate
+	34,  // 78: hydrastore.fsm.v1.TimestampUpdate.changes:type_name -> hydrastore.fsm.v1.TimestampChange
+	35,  // 79: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	18,  // 80: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 81: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	35,  // 82: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	35,  // 83: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	18,  // 84: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	40,  // 85: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	46,  // 86: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	29,  // 87: hydrastore.fsm.v1.Reauthentication.claims:type_name -> hydrastore.fsm.v1.Claims
+	18,  // 88: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 89: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 90: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 91: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	9,   // 92: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	46,  // 93: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	47,  // 94: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	18,  // 95: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	47,  // 96: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
+	47,  // 97: hydrastore.fsm.v1.PutUser.sites:type_name -> hydrastore.fsm.v1.NameList
+	51,  // 98: hydrastore.fsm.v1.SecondFactors.passkeys:type_name -> hydrastore.fsm.v1.Passkey
+	50,  // 99: hydrastore.fsm.v1.PutSecondFactors.factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	10,  // 100: hydrastore.fsm.v1.PutSecondFactors.reason:type_name -> hydrastore.fsm.v1.PutSecondFactors.Reason
+	18,  // 101: hydrastore.fsm.v1.PutSecondFactors.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 102: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	11,  // 103: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 104: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	18,  // 105: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	2,   // 106: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 107: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 108: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 109: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 110: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	18,  // 111: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 112: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	57,  // 113: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	57,  // 114: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	57,  // 115: hydrastore.fsm.v1.TakeAttempt.per_account:type_name -> hydrastore.fsm.v1.AttemptLimit
+	59,  // 116: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	18,  // 117: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
+	82,  // 118: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	66,  // 119: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	79,  // 120: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
+	82,  // 121: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	83,  // 122: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
+	80,  // 123: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
+	84,  // 124: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
+	87,  // 125: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
+	54,  // 126: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	81,  // 127: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
+	5,   // 128: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	20,  // 129: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	85,  // 130: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
+	50,  // 131: hydrastore.fsm.v1.StoredUser.second_factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	0,   // 132: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	86,  // 133: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
+	94,  // 134: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	0,   // 135: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 136: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
+	20,  // 137: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	90,  // 138: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
+	89,  // 139: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
+	88,  // 140: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
+	29,  // 141: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	27,  // 142: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	91,  // 143: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	92,  // 144: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	94,  // 145: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	22,  // 146: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	18,  // 147: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 148: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
+	18,  // 149: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 150: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 151: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
+	99,  // 152: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	104, // 153: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	100, // 154: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	103, // 155: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	101, // 156: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	106, // 157: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	109, // 158: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	108, // 159: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	107, // 160: hydrastore.fsm.v1.Outcome.unparsed:type_name -> hydrastore.fsm.v1.KeyName
+	109, // 161: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	18,  // 162: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	12,  // 163: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 164: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	114, // 165: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	117, // 166: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	59,  // 167: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	105, // 168: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	115, // 169: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 170: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	20,  // 171: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 172: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 173: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 174: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	175, // [175:175] is the sub-list for method output_type
+	175, // [175:175] is the sub-list for method input_type
+	175, // [175:175] is the sub-list for extension type_name
+	175, // [175:175] is the sub-list for extension extendee
+	0,   // [0:175] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -11554,7 +11676,7 @@ func file_fsm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
-			NumEnums:      12,
+			NumEnums:      13,
 			NumMessages:   105,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -2311,6 +2311,18 @@ func (m *ExternalLogin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SharesTokens {
+		i--
+		if m.SharesTokens {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0xa
+		i--
+		dAtA[i] = 0xe8
+	}
 	if m.AuthMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AuthMs))
 		i--
@@ -2395,15 +2407,25 @@ func (m *ProviderSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Unconfirmed {
+		i--
+		if m.Unconfirmed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.DueMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DueMs))
 		i--
 		dAtA[i] = 0x10
 	}
-	if len(m.RefreshToken) > 0 {
-		i -= len(m.RefreshToken)
-		copy(dAtA[i:], m.RefreshToken)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.RefreshToken)))
+	if len(m.Tokens) > 0 {
+		i -= len(m.Tokens)
+		copy(dAtA[i:], m.Tokens)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Tokens)))
 		i--
 		dAtA[i] = 0xa
 	}
@@ -2439,6 +2461,21 @@ func (m *RevalidateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.SharesTokens {
+		i--
+		if m.SharesTokens {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
+	if m.Refusal != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Refusal))
+		i--
+		dAtA[i] = 0x30
 	}
 	if m.Roles != nil {
 		size, err := m.Roles.MarshalToSizedBufferVT(dAtA[:i])
@@ -8588,6 +8625,15 @@ func (m *LoginFailed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Subject) > 0 {
+		i -= len(m.Subject)
+		copy(dAtA[i:], m.Subject)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Subject)))
+		i--
+		dAtA[i] = 0xa
+		i--
+		dAtA[i] = 0xd2
+	}
 	if m.Count != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Count))
 		i--
@@ -10390,6 +10436,9 @@ func (m *ExternalLogin) SizeVT() (n int) {
 	if m.AuthMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.AuthMs))
 	}
+	if m.SharesTokens {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -10400,12 +10449,15 @@ func (m *ProviderSession) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
-	l = len(m.RefreshToken)
+	l = len(m.Tokens)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.DueMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.DueMs))
+	}
+	if m.Unconfirmed {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10435,6 +10487,12 @@ func (m *RevalidateSession) SizeVT() (n int) {
 	if m.Roles != nil {
 		l = m.Roles.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Refusal != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Refusal))
+	}
+	if m.SharesTokens {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -12873,6 +12931,10 @@ func (m *LoginFailed) SizeVT() (n int) {
 	}
 	if m.Count != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Count))
+	}
+	l = len(m.Subject)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -18655,6 +18717,26 @@ func (m *ExternalLogin) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 173:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SharesTokens", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SharesTokens = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -18708,7 +18790,7 @@ func (m *ProviderSession) UnmarshalVT(dAtA []byte) error {
 		switch fieldNum {
 		case 1:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field RefreshToken", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Tokens", wireType)
 			}
 			var byteLen int
 			for shift := uint(0); ; shift += 7 {
@@ -18735,9 +18817,9 @@ func (m *ProviderSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.RefreshToken = append(m.RefreshToken[:0], dAtA[iNdEx:postIndex]...)
-			if m.RefreshToken == nil {
-				m.RefreshToken = []byte{}
+			m.Tokens = append(m.Tokens[:0], dAtA[iNdEx:postIndex]...)
+			if m.Tokens == nil {
+				m.Tokens = []byte{}
 			}
 			iNdEx = postIndex
 		case 2:
@@ -18759,6 +18841,26 @@ func (m *ProviderSession) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Unconfirmed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Unconfirmed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -18971,6 +19073,45 @@ func (m *RevalidateSession) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Refusal", wireType)
+			}
+			m.Refusal = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Refusal |= RevalidateSession_Refusal(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SharesTokens", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SharesTokens = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -34944,6 +35085,38 @@ func (m *LoginFailed) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 170:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Subject", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Subject = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -2,6 +2,7 @@ package contract
 
 import (
 	"crypto/sha256"
+	"net/netip"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -11,8 +12,8 @@ import (
 )
 
 const (
-	// MaxRefreshTokenBytes bounds an encrypted refresh token.
-	MaxRefreshTokenBytes = 8 << 10
+	// MaxProviderTokensBytes bounds the encrypted tokens of a session from an identity provider.
+	MaxProviderTokensBytes = 16 << 10
 	// MaxIdentityBytes bounds each part of an Identity. OpenID Connect Core 1.0, section 2, allows a subject 255.
 	MaxIdentityBytes = 255
 	// MaxIdentityRealms bounds the realms associated with one identity provider.
@@ -32,22 +33,53 @@ func IsProviderUser(name string) bool {
 	return isTrimmedLine(id) && !username.IsAnonymousOwner(name)
 }
 
-// DueSession is a session that its identity provider must confirm.
-type DueSession struct {
-	ID           session.ID
-	User         string
-	DueAt        time.Time // identifies this revalidation
-	RefreshToken []byte    // see ProviderLogin
+// ProviderSession is a session that its identity provider must confirm from time to time.
+type ProviderSession struct {
+	ID     session.ID
+	User   string
+	DueAt  time.Time // of the next revalidation, which it identifies
+	Tokens []byte    // see session.ProviderLogin
+	// Unconfirmed means that the last revalidation had no result, or that none is possible.
+	Unconfirmed bool
 }
 
-// Revalidation is the outcome for a DueSession, whose RefreshToken replaces the stored one.
+// Refusal is why a revalidation ends a session. The zero value means that it does not.
+type Refusal uint8
+
+const (
+	RefusedByProvider Refusal = iota + 1
+	RefusedNotAllowed         // the configuration does not admit the user's current claims
+	RefusedRenamed            // the claims have another user name
+)
+
+// Revalidation is a change to a ProviderSession, whose Tokens and Unconfirmed replace the stored ones.
 type Revalidation struct {
-	DueSession
-	Revoke bool // the user may no longer have the session; the other fields are ignored
+	ProviderSession
+	SharesTokens bool    // see session.ProviderLogin. The change applies to all sessions that share them
+	Refusal      Refusal // revokes the session; the following fields are then ignored
 	// Grant replaces the session's groups, e-mail address and expiry. The session loses the roles that are not in it, and
-	// gains none. nil = the provider did not respond, and the session keeps all of them.
+	// gains none. nil = the session keeps all of them.
 	Grant        *session.ProviderGrant
 	RevalidateIn time.Duration // until the session is due again
+}
+
+// RejectionReason is why a user whom an identity provider has authenticated gets no session.
+type RejectionReason uint8
+
+const (
+	RejectedNotAllowed    RejectionReason = iota + 1 // by the allowed groups, domains and users
+	RejectedInvalidClaims                            // no valid user name, or too many groups
+	RejectedGroupOverage                             // the provider left out the groups
+	RejectedNoAuthTime                               // the provider did not report a recent authentication
+	RejectedNoConsoleRole
+)
+
+// RejectedLogin is a login through an identity provider that was rejected before any write.
+type RejectedLogin struct {
+	User    string // "" = the claims have no valid name
+	Subject string // the claim sub, of at most MaxIdentityBytes
+	Address netip.Addr
+	Reason  RejectionReason
 }
 
 // validateProviderLogin validates a login with a Provider.
@@ -57,8 +89,8 @@ func validateProviderLogin(l session.Login) error {
 		return session.Invalid("user", "a login through an identity provider needs one of its users")
 	case l.Trusted || l.Anonymous || l.Permanent:
 		return session.Invalid("user", "a login through an identity provider cannot be trusted, anonymous or permanent")
-	case len(l.Provider.RefreshToken) > MaxRefreshTokenBytes:
-		return session.TooLarge("refresh_token", "the provider's refresh token has more than %d bytes", MaxRefreshTokenBytes)
+	case len(l.Provider.Tokens) > MaxProviderTokensBytes:
+		return session.TooLarge("tokens", "the provider's tokens have more than %d bytes", MaxProviderTokensBytes)
 	}
 	return nil
 }

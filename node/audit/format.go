@@ -149,6 +149,14 @@ func describeSessionEnd(l MatchedLine) string {
 		return "logged out the program " + strconv.Quote(l.Label) + ", because its parent session ended"
 	case fsm.CauseProvider.String():
 		return "logged out, because the identity provider logged the user out"
+	case fsm.CauseRefused.String():
+		return "logged out, because the identity provider refused to confirm the session"
+	case fsm.CauseNotAllowed.String():
+		return "logged out, because the user's groups or address at the identity provider are no longer allowed here"
+	case fsm.CauseRenamed.String():
+		return "logged out, because the user has another name at the identity provider"
+	case fsm.CauseUnconfirmed.String():
+		return "logged out, because the identity provider could not confirm the session within oidc.max_outage"
 	case fsm.CauseUnbound.String():
 		return "logged out, because the policy requires a device-bound session, and the browser did not bind it"
 	case fsm.CauseUser.String():
@@ -194,6 +202,12 @@ func describeLoginFailure(l Line) string {
 		"wrong_second_factor": "the code or passkey was wrong",
 		"user_disabled":       "the user is disabled",
 		"throttled":           "too many logins had failed before, so the password was not checked",
+
+		"not_allowed":     "the user is in none of allowed_groups, allowed_domains and allowed_users",
+		"invalid_claims":  "the identity provider sent no valid user name, or too many groups",
+		"group_overage":   "the identity provider left out the user's groups, because there are too many",
+		"no_auth_time":    "the identity provider did not report a recent authentication (auth_time)",
+		"no_console_role": "the user has no role that opens the console",
 	}[l.Reason]
 	if !known {
 		why = l.Reason

@@ -33,6 +33,7 @@ type Line struct {
 	UserAgent      string                 `json:"user_agent,omitempty"`
 	Method         string                 `json:"method,omitempty"`
 	SecondFactor   bool                   `json:"second_factor,omitempty"`
+	Subject        string                 `json:"subject,omitempty"`
 	Label          string                 `json:"label,omitempty"`
 	ParentID       string                 `json:"parent_id,omitempty"`
 	Cause          string                 `json:"cause,omitempty"`
@@ -90,8 +91,8 @@ func newLine(it queueItem, position int, e fsm.Event) Line {
 		Time: it.at.wall(), ClusterTime: it.at.clusterIfOffset(),
 		Event: string(e.Kind), Index: it.index, Position: position,
 		User: e.User, SessionID: formatID(e.Session), Number: e.Number, Policy: e.Policy, ClientIP: formatAddress(e.Address),
-		UserAgent:    e.UserAgent,
 		SecondFactor: e.SecondFactor, Label: e.Label, ParentID: formatID(e.Parent),
+		UserAgent: e.UserAgent, Subject: e.Subject,
 		Method: e.Method, Reason: e.Reason, Field: e.Field, Permanent: e.Permanent, Count: e.Count, Users: e.Users,
 		Origin: e.Origin, Version: e.Version, PasswordChanged: e.PasswordChanged,
 		Actor: e.Actor.User, ActorSessionID: formatID(e.Actor.Session), ActorIP: formatAddress(e.Actor.Address),

@@ -4,6 +4,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -12,9 +13,27 @@ func (s *LoginService) providerLogin(l *session.Login) *fsmpb.ExternalLogin {
 	p, now := l.Provider, s.core.NowMS()
 	return &fsmpb.ExternalLogin{
 		GrantsPolicy: l.Policy != "", Roles: fsm.RolesToProto(p.Roles), Claims: providerClaims(&p.ProviderGrant, now),
-		Provider: &fsmpb.ProviderSession{RefreshToken: p.RefreshToken, DueMs: now + p.RevalidateIn.Milliseconds()},
-		AuthMs:   max(1, now-max(0, p.AuthAge.Milliseconds())),
+		Provider: &fsmpb.ProviderSession{
+			Tokens: p.Tokens, DueMs: now + p.RevalidateIn.Milliseconds(), Unconfirmed: p.Unconfirmed,
+		},
+		AuthMs: max(1, now-max(0, p.AuthAge.Milliseconds())), SharesTokens: p.SharesTokens,
 	}
+}
+
+var rejectionReasons = map[contract.RejectionReason]fsmpb.LoginFailed_Reason{
+	contract.RejectedNotAllowed:    fsmpb.LoginFailed_REASON_NOT_ALLOWED,
+	contract.RejectedInvalidClaims: fsmpb.LoginFailed_REASON_INVALID_CLAIMS,
+	contract.RejectedGroupOverage:  fsmpb.LoginFailed_REASON_GROUP_OVERAGE,
+	contract.RejectedNoAuthTime:    fsmpb.LoginFailed_REASON_NO_AUTH_TIME,
+	contract.RejectedNoConsoleRole: fsmpb.LoginFailed_REASON_NO_CONSOLE_ROLE,
+}
+
+// ReportRejectedLogin counts the login, and submits it for the audit log without waiting.
+func (s *LoginService) ReportRejectedLogin(l contract.RejectedLogin) {
+	s.logins.WithLabelValues(outcomeRejected).Inc()
+	s.passwords.ReportFailure(&fsmpb.LoginFailed{
+		User: l.User, Subject: l.Subject, Address: core.EncodeAddress(l.Address), Reason: rejectionReasons[l.Reason],
+	})
 }
 
 func providerClaims(g *session.ProviderGrant, nowMS int64) *fsmpb.Claims {

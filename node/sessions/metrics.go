@@ -49,11 +49,16 @@ func loginOutcome(err error) string {
 	return outcomeRejected
 }
 
-// Collectors returns the metrics of logins, ended sessions and node-local attributes.
+// Collectors returns the metrics of logins, ended sessions, revalidation and node-local attributes.
 func (s *Sessions) Collectors() []prometheus.Collector {
-	local := metric.CollectorFunc(func(out metric.SampleWriter) {
+	gauges := metric.CollectorFunc(func(out metric.SampleWriter) {
 		_, bytes := s.local.usage()
 		out.Gauge("local_attribute_bytes", "Memory of node-local attributes.", float64(bytes))
+		out.Gauge("unconfirmed_sessions",
+			"Sessions of the cluster that their identity provider has neither confirmed nor refused at the last attempt.",
+			float64(s.fsm.Stats().UnconfirmedSessions))
+		out.Gauge("revalidation_delay_seconds", "How long the next session to revalidate has been due.",
+			s.revalidationDelay().Seconds())
 	})
-	return slices.Concat(s.metrics.Set, metric.Set{local})
+	return slices.Concat(s.metrics.Set, metric.Set{gauges})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // RevalidationService hands out the sessions that an identity provider must confirm, and records the outcomes.
@@ -18,15 +19,15 @@ type RevalidationService struct {
 }
 
 const (
-	// revalidationLease lets only one node use refresh tokens. Providers that replace them treat a second use as theft.
+	// revalidationLease keeps the other nodes from competing for the same sessions.
 	revalidationLease = "revalidation"
-	// revalidationLeaseTime outlasts a batch: four requests to a provider and three writes, with the default timeouts.
+	// revalidationLeaseTime is how long the other nodes wait for a node that has failed.
 	revalidationLeaseTime = time.Minute
 )
 
 // ClaimDueSessions returns up to limit sessions that their identity provider must confirm, the longest due first. For
 // the next minute it returns none at other nodes. It writes nothing while no session is due.
-func (s *RevalidationService) ClaimDueSessions(ctx context.Context, limit int) ([]contract.DueSession, error) {
+func (s *RevalidationService) ClaimDueSessions(ctx context.Context, limit int) ([]contract.ProviderSession, error) {
 	if len(s.fsm.DueSessions(s.core.NowMS(), 1)) == 0 {
 		return nil, nil
 	}
@@ -37,19 +38,48 @@ func (s *RevalidationService) ClaimDueSessions(ctx context.Context, limit int) (
 	return s.fsm.DueSessions(s.core.NowMS(), limit), nil // includes the results of the previous holder
 }
 
-// RecordRevalidation records the outcome for a session of ClaimDueSessions. It does nothing if the session has ended or
-// an outcome is already recorded, so it can be repeated. It does not count as a use of the session.
-func (s *RevalidationService) RecordRevalidation(ctx context.Context, r contract.Revalidation) error {
+var refusals = map[contract.Refusal]fsmpb.RevalidateSession_Refusal{
+	contract.RefusedByProvider: fsmpb.RevalidateSession_REFUSAL_PROVIDER,
+	contract.RefusedNotAllowed: fsmpb.RevalidateSession_REFUSAL_NOT_ALLOWED,
+	contract.RefusedRenamed:    fsmpb.RevalidateSession_REFUSAL_RENAMED,
+}
+
+// RecordRevalidation changes a session if it is still due at r.DueAt, so it can be repeated. It returns when the
+// session is due next; zero if it has ended or was not changed. It does not count as a use of the session.
+func (s *RevalidationService) RecordRevalidation(ctx context.Context, r contract.Revalidation) (time.Time, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	now := s.core.NowMS()
-	c := &fsmpb.RevalidateSession{Id: r.ID[:], DueMs: r.DueAt.UnixMilli()}
-	if !r.Revoke {
-		c.Provider = &fsmpb.ProviderSession{RefreshToken: r.RefreshToken, DueMs: now + r.RevalidateIn.Milliseconds()}
+	c := &fsmpb.RevalidateSession{
+		Id: r.ID[:], DueMs: r.DueAt.UnixMilli(), Refusal: refusals[r.Refusal], SharesTokens: r.SharesTokens,
+	}
+	if r.Refusal == 0 {
+		c.Provider = &fsmpb.ProviderSession{
+			Tokens: r.Tokens, DueMs: now + r.RevalidateIn.Milliseconds(), Unconfirmed: r.Unconfirmed,
+		}
 		if r.Grant != nil {
 			c.Claims, c.Roles = providerClaims(r.Grant, now), fsm.RolesToProto(r.Grant.Roles)
 		}
 	}
-	_, err := s.core.Write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevalidateSession{RevalidateSession: c}})
-	return err
+	result, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevalidateSession{RevalidateSession: c}})
+	if err != nil || result.GetCount() == 0 || c.Provider == nil {
+		return time.Time{}, err
+	}
+	return time.UnixMilli(c.Provider.DueMs), nil
+}
+
+// ProviderSessionOf returns the session that a logout of the session id ends, if that is from an identity provider;
+// otherwise nil. It reads the node's own state, and authorizes nothing: id must come from a check of the caller's key.
+func (s *RevalidationService) ProviderSessionOf(id session.ID) *contract.ProviderSession {
+	return s.fsm.ProviderSessionOf(id)
+}
+
+// revalidationDelay returns how long the first of the due sessions has been due.
+func (s *RevalidationService) revalidationDelay() time.Duration {
+	now := s.core.NowMS()
+	due := s.fsm.DueSessions(now, 1)
+	if len(due) == 0 {
+		return 0
+	}
+	return time.UnixMilli(now).Sub(due[0].DueAt)
 }

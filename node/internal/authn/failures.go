@@ -28,13 +28,20 @@ type failureReporter struct {
 
 // report records one failed login. user is "" if no such account exists.
 func (f *failureReporter) report(user string, from netip.Addr, reason fsmpb.LoginFailed_Reason) {
+	f.submit(&fsmpb.LoginFailed{User: user, Address: core.EncodeAddress(from), Reason: reason})
+}
+
+// ReportFailure records a login that failed without a password check. It shares the rate limit of wrong passwords.
+func (pw *Passwords) ReportFailure(c *fsmpb.LoginFailed) { pw.failures.submit(c) }
+
+func (f *failureReporter) submit(c *fsmpb.LoginFailed) {
 	if f == nil {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.takeRateLimitTokenLocked() {
-		f.sendAsyncLocked(&fsmpb.LoginFailed{User: user, Address: core.EncodeAddress(from), Reason: reason})
+		f.sendAsyncLocked(c)
 		return
 	}
 	f.unreported++
