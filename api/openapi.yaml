@@ -2319,6 +2319,7 @@ components:
               description: "The effective roles: those granted to the session that its user still has."
             email: {$ref: "#/components/schemas/Email"}
             groups: {$ref: "#/components/schemas/Groups"}
+            display_name: {type: string, description: The user's full name according to an identity provider.}
             groups_expired:
               type: boolean
               description: The groups from a directory have expired. `groups` is omitted until the user reauthenticates.
@@ -2520,6 +2521,7 @@ components:
         sites: {$ref: "#/components/schemas/Sites"}
         email: {$ref: "#/components/schemas/Email"}
         groups: {$ref: "#/components/schemas/Groups"}
+        pin: {$ref: "#/components/schemas/Pin"}
         disabled: {type: boolean}
         has_password: {type: boolean}
         md5_login: {type: boolean, description: Whether logins with the password's MD5 are accepted. See UserChange.}
@@ -2527,6 +2529,15 @@ components:
         sessions_node: {$ref: "#/components/schemas/SessionsNode"}
         created_at: {type: string, format: date-time}
         version: {type: integer, format: uint64}
+    Pin:
+      type: object
+      description: |
+        The subject of an identity provider that owns the user's name, since its first login. Such a user can only be
+        disabled, enabled or renamed. Deleting the user releases the name.
+      required: [issuer, subject]
+      properties:
+        issuer: {type: string}
+        subject: {type: string}
     UserPage:
       type: object
       required: [items, next_cursor]

@@ -101,11 +101,11 @@ func TestOIDC_RealProvider(t *testing.T) {
 	b.do(chromedp.Navigate(page))
 	b.wantReadable("pages-provider")
 	logInAtProvider("ann")
-	b.wantPage(page, `users ["corp/ann"], groups ["finance,operators"], emails ["ann@example.org"]`)
+	b.wantPage(page, `users ["corp.ann"], groups ["finance,operators"], emails ["ann@example.org"]`)
 	b.do(chromedp.Navigate(console + "/policies"))
 	b.wantReadable("console-provider")
 	click(providerButton) // the provider has a session
-	b.wantPage(console+"/policies", "corp/ann")
+	b.wantPage(console+"/policies", "corp.ann")
 
 	setGroups("ann", json.RawMessage(`["hr"]`))
 	reloadUntil(`groups ["hr"]`)
@@ -118,7 +118,7 @@ func TestOIDC_RealProvider(t *testing.T) {
 	reloadUntil("Log in with Example Corp")
 
 	logInAtProvider("bob")
-	b.wantPage(page, `users ["corp/bob"]`)
+	b.wantPage(page, `users ["corp.bob"]`)
 	setGroups("bob", json.RawMessage("null"))
 	reloadUntil("Log in with Example Corp")
 

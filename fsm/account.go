@@ -94,6 +94,8 @@ func (s *state) checkUserChange(c *fsmpb.PutUser, slot userSlot, change *userCha
 	switch {
 	case username.IsAppUser(c.Name) && !onlyTogglesDisabled(c), username.IsAppUser(change.name):
 		return errNameReservedForAppUsers()
+	case s.users.hasPin(slot) && changesPinnedSettings(c):
+		return errPinnedUser()
 	case (isRename || change.info != nil || change.sites != nil) && s.users.applications[slot] != nil:
 		return errAppAccountProtected()
 	case isRename && s.users.find(change.name) != 0:
@@ -232,7 +234,8 @@ func (s *state) changeUser(slot userSlot, c userChange, exceptID []byte) {
 	}
 	if c.name != "" {
 		s.users.rename(slot, u, c.name)
-		s.users.setVerifier(u, nil) // it is bound to the old name
+		s.users.setVerifier(u, nil)         // it is bound to the old name
+		revokeAll = revokeAll || u.hasPin() // so are refresh tokens
 	}
 	s.users.changeMD5Login(u, c)
 	formerPolicies := slices.Clone(s.users.policiesOf(slot))
@@ -310,8 +313,11 @@ func onlyTogglesDisabled(c *fsmpb.PutUser) bool {
 
 // changesSettings reports whether c changes anything but the password and whether the user is disabled.
 func changesSettings(c *fsmpb.PutUser) bool {
-	changesRights := c.Roles != nil || c.Policies != nil || c.Sites != nil || c.Md5Login != nil
-	return changesRights || c.NewName != "" || changesUserInfo(c)
+	return changesRights(c) || c.NewName != "" || changesUserInfo(c)
+}
+
+func changesRights(c *fsmpb.PutUser) bool {
+	return c.Roles != nil || c.Policies != nil || c.Sites != nil || c.Md5Login != nil
 }
 
 // errNameReservedForAppUsers rejects an account name that has the form of an application user's.

@@ -1,11 +1,13 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -56,9 +58,10 @@ func parseClaims(m *fsmpb.Claims) (sessionClaims, *session.Error) {
 		return sessionClaims{}, nil
 	}
 	info, err := encodeUserInfo(m.Email, m.Groups)
-	if err != nil {
+	if err = cmp.Or(err, contract.ValidateDisplayName(m.DisplayName)); err != nil {
 		return sessionClaims{}, invalidValue("claims", err)
 	}
+	info = info.withDisplayName(m.DisplayName)
 	isValidExpiry := m.ExpiryMs > 0 && m.ExpiryMs <= MaxClockMS
 	return sessionClaims{info: info, expiryMS: m.ExpiryMs}, check.That("claims", isValidExpiry, "have no valid expiry_ms")
 }
@@ -69,7 +72,7 @@ func (c sessionClaims) toProto() *fsmpb.Claims {
 		return nil
 	}
 	info := c.info.decode()
-	return &fsmpb.Claims{Email: info.Email, Groups: info.Groups, ExpiryMs: c.expiryMS}
+	return &fsmpb.Claims{Email: info.Email, Groups: info.Groups, DisplayName: c.info.displayName(), ExpiryMs: c.expiryMS}
 }
 
 // setClaims replaces the claims of a stored session.

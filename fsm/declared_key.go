@@ -40,6 +40,8 @@ func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
 	switch {
 	case !s.users.hasAccount(user):
 		return contract.ErrNoSuchUser()
+	case len(c.KeyHashes) > 0 && s.users.hasPin(user):
+		return errPinnedUser()
 	case len(c.KeyHashes) > 0 && s.users.at(user).isDisabled():
 		return contract.ErrUserDisabled()
 	case len(c.KeyHashes) > 0 && s.users.at(user).roles&role == 0:

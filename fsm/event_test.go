@@ -17,7 +17,7 @@ import (
 
 // commandEvents lists the events that each kind of command may emit. A kind without events has its reason here.
 var commandEvents = map[string][]fsm.EventKind{
-	"create_session":       {fsm.EventLogin, fsm.EventLoginRepeated, fsm.EventLoginFailed, fsm.EventSessionEnded},
+	"create_session":       {fsm.EventLogin, fsm.EventUserCreated, fsm.EventLoginRepeated, fsm.EventLoginFailed, fsm.EventSessionEnded},
 	"rotate_session":       {fsm.EventKeyRotated, fsm.EventReauthenticated},
 	"touch_session":        nil, // a use does not change the session; the request log covers it
 	"patch_attributes":     nil, // application data is not audited

@@ -140,6 +140,7 @@ func goldenMigration() []goldenStep {
 					Disabled:  true,
 					CreatedMs: start - 100,
 					Version:   450,
+					Pin:       &fsmpb.Pin{Issuer: "https://id.example", Subject: "s-9"},
 				},
 			},
 		}})},

@@ -410,7 +410,7 @@ func goldenSteps() []goldenStep {
 			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, Timestamps: &fsmpb.TimestampUpdate{
 				Field: []byte("at"), Digest: bytesOf(hashOf(5)), Changes: timestampUpdate("at 2", 3, "1").Changes,
 			}})},
-		{"create_session_provider", create(providerLogin(170, "corp/ann"))},
+		{"create_session_provider", create(providerLogin(170, "corp.ann"))},
 		{"revalidate_session", revalidate(&fsmpb.RevalidateSession{
 			Id: bytesOf(idOf(170)), DueMs: start + 300_000, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}},
 			Provider: &fsmpb.ProviderSession{Tokens: []byte("second"), DueMs: start + 600_000, Unconfirmed: true},
@@ -420,7 +420,7 @@ func goldenSteps() []goldenStep {
 			Refusal: fsmpb.RevalidateSession_REFUSAL_RENAMED,
 		})},
 		{"login_failed_at_provider", loginFailed(&fsmpb.LoginFailed{
-			User: "corp/bob", Subject: "s-2", Reason: fsmpb.LoginFailed_REASON_NOT_ALLOWED,
+			User: "corp.bob", Subject: "s-2", Reason: fsmpb.LoginFailed_REASON_NOT_ALLOWED,
 		})},
 		{"take_attempt_after_reset", takeAttempt(attempt)},
 		{"put_application_without_key", &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{

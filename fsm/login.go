@@ -25,6 +25,7 @@ type loginRequest struct {
 	attributes    attrs.Blob
 	optional      optionalFields
 	relations     sessionRelations
+	pin           session.Pin      // zero unless an identity provider has authenticated the user
 	replaces      *session.KeyHash // key of the session that the login replaces
 
 	old     sessionSlot // slot of that session; 0 = none
@@ -110,7 +111,7 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 			return err
 		}
 	}
-	bytes := sessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT()
+	bytes := sessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT() + s.pinGrowthBytes(c, &l)
 	if err := s.checkMemoryGrowth(bytes); err != nil && !l.isByAdmin() {
 		return err
 	}
@@ -150,10 +151,7 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	l.user = s.users.find(c.User)
 	if c.External.GetProvider() != nil {
 		l.roles, l.method = l.externalRoles, methodOIDC
-		if l.user != 0 && s.users.at(l.user).isDisabled() {
-			return by, contract.ErrUserDisabled()
-		}
-		return caller{user: l.user, roles: roleUser}, nil
+		return caller{user: l.user, roles: roleUser}, s.checkPin(l.user, l.pin)
 	}
 	if !c.Trusted {
 		by, err := s.authorizePasswordLogin(l.user, c.UserVersion, c.External != nil)
@@ -178,6 +176,8 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	switch u := s.users.at(l.user); {
 	case u.isDisabled():
 		return by, contract.ErrUserDisabled()
+	case u.hasPin():
+		return by, errPinnedUser()
 	case isPrivileged(u.roles):
 		return by, errTrustedLoginOfPrivilegedUser()
 	}
@@ -188,6 +188,9 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sessionSlot {
 	if l.user == 0 {
 		l.user = s.users.add(c.User)
+	}
+	if l.pin != (session.Pin{}) && !s.users.hasPin(l.user) {
+		s.createPinnedAccount(l.user, l.pin)
 	}
 	rec := s.newSession(l.user, l.policy)
 	rec.key, rec.id = l.key, l.id

@@ -166,17 +166,9 @@ func providerLogin(n int, user string) *fsmpb.CreateSession {
 		KeyHash: bytesOf(keyOf(n)), Id: bytesOf(idOf(n)), User: user, SubjectHash: identityOf(170),
 		External: &fsmpb.ExternalLogin{
 			Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_ADMIN}}, AuthMs: start - 1000,
-			Claims:   &fsmpb.Claims{Groups: []string{"ops"}, ExpiryMs: start + 600_000},
 			Provider: &fsmpb.ProviderSession{Tokens: []byte("first"), DueMs: start + 300_000},
+			Pin:      &fsmpb.Pin{Issuer: "https://id.example", Subject: "s-1"},
+			Claims:   &fsmpb.Claims{Groups: []string{"ops"}, DisplayName: "Ann Lee", ExpiryMs: start + 600_000},
 		},
-	}
-}
-
-func TestProviderLogin_NeverNamesAccount(t *testing.T) {
-	t.Parallel()
-	l := newLog(t, fsm.Options{})
-	l.must(putUser(account("ann", "")))
-	for _, name := range []string{"ann", "corp/", "/ann", "shop/anonymous:" + idOf(1).String()} {
-		l.wantCode(create(providerLogin(1, name)), session.CodeInvalid)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/idempotency"
-	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,12 +16,15 @@ func (l *loginRequest) parse(c *fsmpb.CreateSession) *session.Error {
 	roles, rolesErr := parseExternalRoles(c.External.GetRoles())
 	claims, claimsErr := parseClaims(c.External.GetClaims())
 	relations, relationsErr := parseRelations(c)
-	if err := cmp.Or(validateLogin(c), check.Within("external", cmp.Or(rolesErr, claimsErr)), relationsErr); err != nil {
+	pin, pinErr := parsePin(c.External.GetPin())
+	externalErr := check.Within("external", cmp.Or(rolesErr, claimsErr, pinErr))
+	if err := cmp.Or(validateLogin(c), externalErr, relationsErr); err != nil {
 		return err
 	}
 	relations.claims = claims
 	l.key, l.id = session.KeyHash(c.KeyHash), session.ID(c.Id)
 	l.externalRoles = roles
+	l.pin = pin
 	l.relations = relations
 	copy(l.address[:], c.Address)
 	setFlag(&l.flags, sessionHasRelations, relations != sessionRelations{})
@@ -50,6 +53,7 @@ func validateLogin(c *fsmpb.CreateSession) *session.Error {
 		check.That("trusted", !c.Trusted || c.Caller != nil, "requires a caller"),
 		check.That("trusted", !c.Trusted || (c.UserVersion == 0 && c.External == nil), "excludes user_version and external"),
 		check.That("trusted", !c.Trusted || !c.SecondFactor, "excludes second_factor"),
+		check.That("external.pin", c.External.GetPin() == nil || c.External.Provider != nil, "requires provider"),
 		check.That("writes_local", !c.WritesLocal || c.AttributesLocal, "requires attributes_local"),
 		check.OptionalLen("replaces", c.Replaces, len(session.KeyHash{})),
 		check.OptionalLen("carried_digest", c.CarriedDigest, sha256.Size),
@@ -68,8 +72,9 @@ func checkProviderLogin(c *fsmpb.CreateSession) *session.Error {
 		check.Within("external", checkProviderSession(c.External.Provider)),
 		check.That("external.claims", c.External.Claims != nil, required),
 		check.That("external.auth_ms", c.External.AuthMs > 0, required),
+		check.That("external.pin", c.External.Pin != nil, required),
 		check.That("subject_hash", len(c.SubjectHash) > 0, required),
-		check.That("user", contract.IsProviderUser(c.User), "does not name an identity provider"),
+		check.That("user", !username.IsAppUser(c.User), "is that of an application's user"),
 		check.That("permanent", !c.Permanent, excluded),
 		check.That("idempotency", c.Idempotency == nil, excluded),
 		check.That("user_version", c.UserVersion == 0, excluded),

@@ -30,7 +30,8 @@ func (m *Machine) MemoryBytes() int64 {
 
 func (s *state) sessionAndUserBytes() int64 {
 	users := s.users.count()
-	return s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes
+	pinBytes := int64(len(s.users.bySubject)) * pinIndexBytes
+	return s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes + pinBytes
 }
 
 // UserMemoryUsage returns the fraction of their part of the budget that users and native sessions hold, or 0 if there

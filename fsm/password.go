@@ -21,7 +21,7 @@ func (s *state) authorizePasswordLogin(slot userSlot, verified uint64, external 
 	version := uint64(0)
 	if s.users.hasAccount(slot) {
 		u := s.users.at(slot)
-		if u.isDisabled() || (external && u.password != 0) {
+		if u.isDisabled() || u.hasPin() || (external && u.password != 0) {
 			return caller{}, contract.ErrUserChanged()
 		}
 		by.roles, version = u.roles, u.version

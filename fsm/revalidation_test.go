@@ -15,9 +15,11 @@ func TestRevalidateSession_SurvivesSnapshotAndFreesMemory(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(create(trustedLogin(2, "bob")))
+	l.must(create(providerLogin(3, "corp.ann"))) // the pin outlives the sessions
+	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(3)), DueMs: start + 300_000}))
 	before := l.m.MemoryBytes()
-	l.must(create(providerLogin(1, "corp/ann")))
 	next := &fsmpb.ProviderSession{Tokens: []byte("second"), DueMs: start + 400_000, Unconfirmed: true}
+	l.must(create(providerLogin(1, "corp.ann")))
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000, Provider: next}))
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000})) // a late revocation
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(2))}))                         // not from a provider

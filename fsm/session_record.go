@@ -54,6 +54,7 @@ type SessionRecord struct {
 	Confined bool
 
 	Info           session.UserInfo // of the account and the session's claims, whether or not those have expired
+	DisplayName    string           // of the claims; "" = unknown
 	GroupsExpiryMS int64            // when the groups of the claims expire; 0 = there are none
 
 	Application string // the application that stores the session; "" = not an application's session
@@ -124,7 +125,12 @@ func (s *state) sessionRecordWithUser(slot sessionSlot, user string) SessionReco
 	if s.users.applications[r.user] != nil {
 		out.Audience = session.AudienceRedis
 	}
-	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, relations.claims)
+	claims := relations.claims
+	if r.isDelegated() {
+		claims = s.sessions.relationsOf(root).claims
+	}
+	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, claims)
+	out.DisplayName = claims.info.displayName()
 	if a := s.applicationOf(r); a != nil {
 		out.Application = a.Settings().Name
 		out.Anonymous = out.User == a.AnonymousOwner()
@@ -162,6 +168,7 @@ func (s *state) setSessionResult(slot sessionSlot, user string, out *fsmpb.Resul
 		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
 		UserAgent: r.UserAgent, Label: r.Label, Parent: bytesOrNil(r.Parent), Audience: string(r.Audience),
 		Email: r.Info.Email, Groups: r.Info.Groups, GroupsExpiryMs: r.GroupsExpiryMS, SecondFactor: r.SecondFactor,
+		DisplayName: r.DisplayName,
 	}}
 	p.state.Id = p.id[:]
 	if r.Address.IsValid() {
@@ -186,7 +193,7 @@ func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 		AttributesWrite: attributesWriters.decode(m.AttributesWrite), AttributesLocal: m.AttributesLocal,
 		AttributesVersion: m.AttributesVersion, Address: parseAddress(m.Address), UserAgent: m.UserAgent, Label: m.Label,
 		Info: session.UserInfo{Email: m.Email, Groups: m.Groups}, GroupsExpiryMS: m.GroupsExpiryMs,
-		Audience: session.Audience(m.Audience), SecondFactor: m.SecondFactor,
+		Audience: session.Audience(m.Audience), SecondFactor: m.SecondFactor, DisplayName: m.DisplayName,
 	}
 	copy(r.ID[:], m.Id)
 	copy(r.Parent[:], m.Parent)

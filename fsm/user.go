@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/seal"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 const (
@@ -17,6 +18,7 @@ const (
 	userDisabled               // none of its sessions is valid
 	userMD5Login               // MD5 logins are enabled; they work once a verifier is stored
 	userHasInfo                // details holds the account's e-mail address and groups
+	userHasPin                 // details holds the account's pin
 )
 
 // userSlot is the position of a user in its table; 0 = none. Slots are reused, and differ between replicas.
@@ -36,7 +38,7 @@ type userRec struct {
 	preferences   mem.Ref // in the format of attributes
 	revocations   mem.Ref // revocations
 	secondFactors mem.Ref // a marshalled fsmpb.SecondFactors
-	details       mem.Ref // with userHasInfo, an encodedUserInfo; otherwise the settings of an application's account
+	details       mem.Ref // an encodedUserInfo or a pin, as flags say; otherwise the settings of an application's account
 	roles         uint8
 	flags         uint8
 }
@@ -60,8 +62,9 @@ type userTable struct {
 	recs           mem.Pool[userSlot, userRec]
 	links          mem.Array[userSlot, userLinks]
 	byName         mem.Table[userSlot]
-	accounts       *btree.BTreeG[accountIndexKey] // sorted by name
-	enrolled       *btree.BTreeG[accountIndexKey] // users with second factors, with or without an account; sorted by name
+	bySubject      map[contract.ProviderIdentityHash]userSlot // the users with a pin
+	accounts       *btree.BTreeG[accountIndexKey]             // sorted by name
+	enrolled       *btree.BTreeG[accountIndexKey]             // users with second factors, with or without an account; sorted by name
 	admins         int
 	enabledAdmins  int // admins that are not disabled
 	withoutAccount int
@@ -104,6 +107,7 @@ func (us *userTable) clear() {
 		serial: us.serial, floor: us.floor, purgeTurn: us.purgeTurn,
 		accounts:     btree.NewG(treeDegree, byName),
 		enrolled:     btree.NewG(treeDegree, byName),
+		bySubject:    map[contract.ProviderIdentityHash]userSlot{},
 		orphans:      newOrphanIndex(),
 		applications: map[userSlot]*appdb.Application{},
 	}
@@ -132,6 +136,7 @@ func (us *userTable) setPreferences(u *userRec, preferences attrs.Blob) {
 
 // removeAccount turns an account into a user without one. The user keeps its name and its session numbers.
 func (us *userTable) removeAccount(slot userSlot) {
+	us.releasePin(slot)
 	us.adjustCounts(slot, -1)
 	u := us.mutable(slot)
 	us.setPassword(u, "")

@@ -32,10 +32,14 @@ func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb
 	for _, index := range e.blob(u.policies) {
 		m.Account.Policies = append(m.Account.Policies, e.policies[index])
 	}
-	if u.flags&userHasInfo != 0 {
+	switch {
+	case u.hasPin():
+		pin := decodePin(e.blob(u.details))
+		m.Account.Pin = &fsmpb.Pin{Issuer: pin.Issuer, Subject: pin.Subject}
+	case u.flags&userHasInfo != 0:
 		info := encodedUserInfo(e.blob(u.details)).decode()
 		m.Account.Email, m.Account.Groups = info.Email, info.Groups
-	} else if u.details != 0 {
+	case u.details != 0:
 		m.Account.Application = &fsmpb.StoredApplication{}
 		_ = m.Account.Application.UnmarshalVT(e.blob(u.details)) // AppSettings.Encode wrote it
 	}
@@ -49,6 +53,7 @@ type decodedUser struct {
 	policies, preferences    []byte
 	secondFactors, sites     []byte
 	info                     encodedUserInfo
+	pin                      session.Pin
 	application              *AppSettings // may be nil
 }
 
@@ -92,6 +97,9 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) *session.E
 		return invalidValue("groups", infoErr)
 	}
 	if u.sites, err = encodeSites(m.Sites); err != nil {
+		return err
+	}
+	if u.pin, err = decodeStoredPin(m, roles); err != nil {
 		return err
 	}
 	u.policies, u.info = policies, info
@@ -145,7 +153,7 @@ func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*App
 	return settings, nil
 }
 
-// checkUserCapacity checks that the state has room for more users, and for the applications among them.
+// checkUserCapacity checks that the state has room for more users, and for their applications and pins.
 func (s *state) checkUserCapacity(users ...decodedUser) *session.Error {
 	if s.users.count()+len(users) > maxSessions {
 		return reject.ClusterLimit("users")
@@ -159,7 +167,7 @@ func (s *state) checkUserCapacity(users ...decodedUser) *session.Error {
 	if applications > contract.MaxApplications {
 		return session.Invalid("application", "exceeds the limit of %d applications", contract.MaxApplications)
 	}
-	return nil
+	return s.users.checkPinsUnique(users)
 }
 
 // insertUser stores a valid user whose name is not taken.
@@ -174,6 +182,9 @@ func (s *state) insertUser(u *decodedUser, serial uint64) userSlot {
 	s.users.setAccountInfo(&rec, u.info)
 	s.users.setSecondFactors(&rec, u.secondFactors)
 	slot := s.users.store(rec, []byte(u.name))
+	if u.pin != (session.Pin{}) {
+		s.users.setPin(slot, u.pin)
+	}
 	if u.application != nil {
 		s.addApplication(slot, u.application)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // encodedUserInfo is a session.UserInfo as stored: the e-mail address, a line feed, and the groups joined by
-// contract.GroupSeparator. It is empty for the zero value.
+// contract.GroupSeparator. In claims, another line feed and a display name may follow. It is empty for the zero value.
 type encodedUserInfo string
 
 // encodeUserInfo validates and encodes an e-mail address and groups.
@@ -23,8 +23,23 @@ func encodeUserInfo(email string, groups []string) (encodedUserInfo, error) {
 	return encodedUserInfo(info.Email + "\n" + strings.Join(info.Groups, contract.GroupSeparator)), err
 }
 
+// withDisplayName adds a valid display name to a result of encodeUserInfo.
+func (e encodedUserInfo) withDisplayName(name string) encodedUserInfo {
+	if name == "" {
+		return e
+	}
+	return cmp.Or(e, "\n") + "\n" + encodedUserInfo(name)
+}
+
+func (e encodedUserInfo) displayName() string {
+	_, rest, _ := strings.Cut(string(e), "\n")
+	_, name, _ := strings.Cut(rest, "\n")
+	return name
+}
+
 func (e encodedUserInfo) decode() session.UserInfo {
-	email, groups, _ := strings.Cut(string(e), "\n")
+	email, rest, _ := strings.Cut(string(e), "\n")
+	groups, _, _ := strings.Cut(rest, "\n")
 	if groups == "" {
 		return session.UserInfo{Email: email}
 	}
@@ -47,9 +62,6 @@ func (us *userTable) setAccountInfo(u *userRec, info encodedUserInfo) {
 // effectiveUserInfo returns the groups of a session's account and of its claims, and the first e-mail address among
 // them. groupsExpiryMS is when the groups of the claims expire; 0 = there are none.
 func (s *state) effectiveUserInfo(r *sessionRec, claims sessionClaims) (info session.UserInfo, groupsExpiryMS int64) {
-	if r.isDelegated() {
-		claims = s.sessions.relationsOf(s.sessions.at(s.sessions.parentOf(r))).claims
-	}
 	info = claims.info.decode()
 	if len(info.Groups) > 0 && claims.dueMS == 0 { // a session from an identity provider ends with its claims
 		groupsExpiryMS = claims.expiryMS

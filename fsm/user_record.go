@@ -27,7 +27,7 @@ func (s *state) userRecord(slot userSlot) UserRecord {
 			Roles: roleSets.domain[u.roles], Disabled: u.isDisabled(), HasPassword: u.password != 0,
 			MD5Login: u.allowsMD5Login(), UserInfo: s.users.accountInfo(u).decode(), Sites: decodeSites(s.arena.Get(u.sites)),
 			Sessions:  int(treap.size(roots[0]) + treap.size(roots[1])),
-			CreatedAt: s.WallOffset.Time(u.createdMS), Version: u.version,
+			CreatedAt: s.WallOffset.Time(u.createdMS), Version: u.version, Pin: s.users.pinOf(u),
 		},
 		PasswordHash: string(s.arena.Get(u.password)), Verifier: bytes.Clone(s.arena.Get(u.verifier)),
 		NoAccount: !u.hasAccount(),

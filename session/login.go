@@ -48,8 +48,8 @@ type Login struct {
 	// Identity is the user's identity at an identity provider, which lets the provider revoke the session; nil = none.
 	// Services and admins only.
 	Identity *ProviderIdentity
-	// Provider replaces the password: the node has verified the tokens of an identity provider. It needs an Identity and a
-	// User such as "corp/ann". It must never be filled from a request; nil = none.
+	// Provider replaces the password: the node has verified the tokens of an identity provider. It needs an Identity, to
+	// which the first login pins User. It must never be filled from a request; nil = none.
 	Provider *ProviderLogin
 }
 

@@ -5,8 +5,9 @@ import "time"
 // ProviderGrant is what the claims of an identity provider give a session. All fields are in canonical form.
 type ProviderGrant struct {
 	UserInfo
-	Roles    []Role
-	ValidFor time.Duration // the session ends unless the provider confirms it within this time
+	DisplayName string // "" = unknown
+	Roles       []Role
+	ValidFor    time.Duration // the session ends unless the provider confirms it within this time
 }
 
 // ProviderLogin is an authentication by an identity provider, which the caller has verified.

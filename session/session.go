@@ -65,6 +65,7 @@ type CheckResult struct {
 	// UserInfo combines the current values of the user's account with those from a directory or an identity provider.
 	// A delegated session has its parent's.
 	UserInfo
+	DisplayName string // the user's full name according to an identity provider; "" = unknown
 	// GroupsExpired reports that the groups from a directory have expired. Groups is empty until the user reauthenticates.
 	GroupsExpired bool
 	// Rotate reports that the client should rotate its key: the session's roles would change, or the presented key has

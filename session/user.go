@@ -36,12 +36,20 @@ type User struct {
 	Policies []string
 	Sites    []string // sorted; see UserChange
 	UserInfo
+	Pin         Pin // zero unless the user belongs to an identity provider
 	Disabled    bool
 	HasPassword bool
 	MD5Login    bool      // MD5 logins are accepted; see UserChange
 	Sessions    int       // live sessions, at the moment of the read
 	CreatedAt   time.Time // UTC
 	Version     uint64    // log index of the last change
+}
+
+// Pin ties a user's name to one subject of one identity provider, from the user's first login until an admin deletes
+// the user. A pinned user logs in only through that provider.
+type Pin struct {
+	Issuer  string // the claim "iss"
+	Subject string // the claim "sub"
 }
 
 // HasRole reports whether the user has role r.

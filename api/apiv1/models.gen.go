@@ -349,6 +349,9 @@ type CheckedSession struct {
 	// value takes 33 more bytes. Names with the prefix `hydrastore.` are reserved.
 	Attributes Attributes `json:"attributes"`
 
+	// DisplayName The user's full name according to an identity provider.
+	DisplayName string `json:"display_name,omitempty,omitzero"`
+
 	// Email The user's e-mail address, at most 254 bytes. Empty or omitted means none.
 	Email Email `json:"email,omitempty,omitzero"`
 
@@ -936,6 +939,13 @@ type NewUser struct {
 // precision of the touch window.
 type OnLimit = session.OnLimit
 
+// Pin The subject of an identity provider that owns the user's name, since its first login. Such a user can only be
+// disabled, enabled or renamed. Deleting the user releases the name.
+type Pin struct {
+	Issuer  string `json:"issuer"`
+	Subject string `json:"subject"`
+}
+
 // Policy defines model for Policy.
 type Policy struct {
 	AbsoluteLifetimeS Seconds `json:"absolute_lifetime_s"`
@@ -1402,6 +1412,10 @@ type User struct {
 
 	// MD5Login Whether logins with the password's MD5 are accepted. See UserChange.
 	MD5Login bool `json:"md5_login"`
+
+	// Pin The subject of an identity provider that owns the user's name, since its first login. Such a user can only be
+	// disabled, enabled or renamed. Deleting the user releases the name.
+	Pin Pin `json:"pin,omitempty,omitzero"`
 
 	// Policies The policies that the user may log in with. The first is the default. Empty means `default` and the policies
 	// of all protocols. A service acts for users only under these policies, or under `default` if there are none.

@@ -42,7 +42,7 @@ func FromCheckResult(c session.CheckResult) CheckedSession {
 	return CheckedSession{
 		Session: FromSession(c.Session), Roles: nonNilSlice(c.Roles), Rotate: c.Rotate,
 		Attributes: nonNilMap(c.Attributes), SealedAttributes: c.Sealed,
-		Email: c.Email, Groups: c.Groups, GroupsExpired: c.GroupsExpired,
+		Email: c.Email, Groups: c.Groups, GroupsExpired: c.GroupsExpired, DisplayName: c.DisplayName,
 	}
 }
 
@@ -51,6 +51,7 @@ func (m CheckedSession) ToDomain(meta session.ResponseMeta) session.CheckResult 
 	return session.CheckResult{
 		Session: m.toDomain(), Roles: m.Roles, Rotate: m.Rotate, Attributes: m.Attributes, Sealed: m.SealedAttributes,
 		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups}, GroupsExpired: m.GroupsExpired, ResponseMeta: meta,
+		DisplayName: m.DisplayName,
 	}
 }
 

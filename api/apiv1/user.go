@@ -22,7 +22,7 @@ func (m User) ToDomain(meta session.ResponseMeta) session.UserResult {
 func fromUser(u session.User) User {
 	return User{
 		User: u.Name, Roles: nonNilSlice(u.Roles), Policies: nonNilSlice(u.Policies), Disabled: u.Disabled,
-		MD5Login: u.MD5Login, Email: u.Email, Groups: u.Groups, Sites: u.Sites,
+		MD5Login: u.MD5Login, Email: u.Email, Groups: u.Groups, Sites: u.Sites, Pin: Pin(u.Pin),
 		HasPassword: u.HasPassword, Sessions: u.Sessions, CreatedAt: Timestamp(u.CreatedAt), Version: u.Version,
 	}
 }
@@ -31,7 +31,7 @@ func (m User) toDomain() session.User {
 	return session.User{
 		Name: m.User, Roles: m.Roles, Policies: m.Policies, Disabled: m.Disabled, MD5Login: m.MD5Login,
 		HasPassword: m.HasPassword, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt), Version: m.Version,
-		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups}, Sites: m.Sites,
+		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups}, Sites: m.Sites, Pin: session.Pin(m.Pin),
 	}
 }
 

@@ -41,7 +41,7 @@ func (c *console) providerHandler(client *idp.Client) handlerFunc {
 		case r.Method == http.MethodGet:
 			view.ReturnTo, err = c.finishProviderLogin(ctx, client, r, req)
 			to = view.ReturnTo
-			idp.EndAttempt(header)
+			client.EndAttempt(r, providerPath(client), header)
 			setCookie(header, req.Key.Reveal())
 		default: // HEAD must not use up the code
 			return redirect(pageLogin, loginPath), nil

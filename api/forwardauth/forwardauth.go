@@ -83,7 +83,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 // allow admits a request. It sets every identity header, even if empty, so that proxies overwrite the client's.
 func (h *Handler) allow(c echo.Context, p apiv1.ForwardAuthParams, checked *session.CheckResult) error {
 	header := c.Response().Header()
-	values := []string{escapeUser(checked.User), joinGroups(checked.Groups), url.PathEscape(checked.Email)}
+	values := []string{url.PathEscape(checked.User), joinGroups(checked.Groups), url.PathEscape(checked.Email)}
 	header[headerRemoteUser], header[headerRemoteGroups] = values[:1:1], values[1:2:2]
 	header[headerRemoteEmail] = values[2:]
 	if c.Request().Header.Get(headerFilterCookies) != "" {
@@ -226,9 +226,6 @@ func (h *Handler) forwardedOrigin(r *http.Request) string {
 	}
 	return scheme + "://" + host
 }
-
-// escapeUser returns the value of Remote-User. The slash after the name of an identity provider stays readable.
-func escapeUser(name string) string { return strings.Replace(url.PathEscape(name), "%2F", "/", 1) }
 
 // joinGroups returns the value of Remote-Groups. It overwrites groups.
 func joinGroups(groups []string) string {

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,12 +23,13 @@ type Client struct {
 	provider *provider
 	id       string
 	login    LoginConfig
+	names    namespace
 	aead     cipher.AEAD
 }
 
 func newClient(p *provider, i Issuer) (*Client, error) {
 	aead, err := newAEAD(i)
-	return &Client{provider: p, id: i.ClientID, login: *i.Login, aead: aead}, err
+	return &Client{provider: p, id: i.ClientID, login: *i.Login, names: newNamespace(i.Login, p.config.Issuers), aead: aead}, err
 }
 
 // Name returns LoginConfig.Name.
@@ -38,10 +38,8 @@ func (c *Client) Name() string { return c.login.Name }
 // Title returns the provider's name as users know it.
 func (c *Client) Title() string { return cmp.Or(c.login.Title, c.login.Name) }
 
-// HasUser reports whether user is the name of one of the provider's users.
-func (c *Client) HasUser(user string) bool {
-	return strings.HasPrefix(user, c.login.Name+username.RealmSeparator)
-}
+// HasUser reports whether a user who has logged in through any provider belongs to this one.
+func (c *Client) HasUser(user string) bool { return c.names.has(user) }
 
 // oauthConfig returns the configuration for token requests. It names the authentication style, because x/oauth2 would
 // otherwise repeat a failed request in the other style, and providers treat a repeated code as theft.
@@ -161,8 +159,11 @@ func (c *Client) grantFor(claims claimSet) (user string, grant session.ProviderG
 	if c.login.UserClaim == "email" {
 		id = claims.verifiedEmail()
 	}
-	if user = c.login.Name + username.RealmSeparator + id; !contract.IsProviderUser(user) {
-		return "", grant, fmt.Errorf("the claim %s (user_claim) is absent, unverified or no valid name", c.login.UserClaim)
+	if user, err = c.names.userName(id); err != nil {
+		return "", grant, fmt.Errorf("the claim %s (user_claim) %w", c.login.UserClaim, err)
+	}
+	if name := strings.TrimSpace(claims.text("name")); contract.ValidateDisplayName(name) == nil {
+		grant.DisplayName = name
 	}
 	for _, group := range groups {
 		grant.Roles = append(grant.Roles, c.login.GroupRoles[group]...)

@@ -27,8 +27,10 @@ type Issuer struct {
 
 // LoginConfig configures logins through a provider. Start from DefaultLoginConfig.
 type LoginConfig struct {
-	Name  string // precedes the names of the provider's users, and ends the redirect URIs
-	Title string // shown on the login button; "" = Name
+	Name string // precedes the names of the provider's users, and ends the redirect URIs
+	// BareNames omits Name from the names of the users. At most one provider may set it.
+	BareNames bool
+	Title     string // shown on the login button; "" = Name
 	// ClientSecret authenticates the client, and keys the encryption of refresh tokens. As a function it cannot be
 	// printed by accident.
 	ClientSecret func() string

@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// attemptCookie holds a login attempt between its start and the callback, so that any node can finish it.
-	attemptCookie = "__Host-hydrastore-oidc"
 	// attemptLifetime is how long a user may stay at the provider.
 	attemptLifetime = 15 * time.Minute
 	// MaxReturnBytes bounds Attempt.ReturnTo, so that the cookie stays within the 4,096 bytes that browsers store.
@@ -45,7 +43,7 @@ const (
 
 func errExpired() error {
 	return &session.Error{Code: session.CodeInvalid, Field: FieldExpired,
-		Message: "this login has expired, was already used, or was started in another tab or browser. Log in again"}
+		Message: "this login has expired, was already used, or was started in another browser. Log in again"}
 }
 
 // ErrDenied rejects a user whom the provider, the configuration or an admin does not admit.
@@ -97,7 +95,7 @@ func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (loca
 	redirectURI := origin.Scheme + "://" + origin.Host + a.CallbackPath
 	expiry := c.provider.config.Now().Add(attemptLifetime).Format(time.RFC3339)
 	sealed := c.seal(attemptPurpose(r, a.CallbackPath), state, nonce, verifier, redirectURI, expiry, a.ReturnTo)
-	setAttemptCookie(header, base64.RawURLEncoding.EncodeToString(sealed), int(attemptLifetime.Seconds()))
+	addAttemptCookie(r, header, base64.RawURLEncoding.EncodeToString(sealed))
 	options := []oauth2.AuthCodeOption{
 		oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier),
 		oauth2.SetAuthURLParam("max_age", strconv.Itoa(int(maxProviderAuthAge.Seconds()))),
@@ -108,35 +106,30 @@ func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (loca
 	return c.oauthConfig(metadata, redirectURI).AuthCodeURL(state, options...), nil
 }
 
-// setAttemptCookie sets a cookie that browsers also send when the provider redirects them to the callback.
-func setAttemptCookie(header http.Header, value string, maxAge int) {
-	cookie := http.Cookie{
-		Name: attemptCookie, Value: value, Path: "/", MaxAge: maxAge,
-		Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+// EndAttempt adds the header that deletes the cookie of the attempt whose callback is r.
+func (c *Client) EndAttempt(r *protocol.Request, callbackPath string, header http.Header) {
+	query, _ := url.ParseQuery(r.Query) // Finish rejects a malformed one
+	if a, found := c.attemptOf(r, callbackPath, query.Get("state")); found {
+		setAttemptCookie(header, a.cookieName, "", -1)
 	}
-	header.Add("Set-Cookie", cookie.String())
 }
 
-// EndAttempt adds the header that deletes the cookie of Start.
-func EndAttempt(header http.Header) { setAttemptCookie(header, "", -1) }
-
-// openAttempt is the content of attemptCookie.
-type openAttempt struct{ state, nonce, verifier, redirectURI, expiry, returnTo string }
+// openAttempt is the content of an attempt's cookie.
+type openAttempt struct{ cookieName, state, nonce, verifier, redirectURI, expiry, returnTo string }
 
 // attemptOf returns the unexpired attempt that r's browser has started with this state.
-func (c *Client) attemptOf(r *protocol.Request, callbackPath, state string) (a openAttempt, found bool) {
-	cookie, err := (&http.Request{Header: r.Header}).Cookie(attemptCookie)
-	if err != nil {
-		return a, false
+func (c *Client) attemptOf(r *protocol.Request, callbackPath, state string) (openAttempt, bool) {
+	for _, cookie := range attemptCookies(r) {
+		a := openAttempt{cookieName: cookie.Name}
+		sealed, err := base64.RawURLEncoding.DecodeString(cookie.Value)
+		isAuthentic := err == nil && c.open(attemptPurpose(r, callbackPath), sealed,
+			&a.state, &a.nonce, &a.verifier, &a.redirectURI, &a.expiry, &a.returnTo)
+		if isAuthentic && subtle.ConstantTimeCompare([]byte(a.state), []byte(state)) == 1 {
+			expiry, err := time.Parse(time.RFC3339, a.expiry)
+			return a, err == nil && c.provider.config.Now().Before(expiry)
+		}
 	}
-	sealed, err := base64.RawURLEncoding.DecodeString(cookie.Value)
-	if err != nil || !c.open(attemptPurpose(r, callbackPath), sealed,
-		&a.state, &a.nonce, &a.verifier, &a.redirectURI, &a.expiry, &a.returnTo) {
-		return a, false
-	}
-	expiry, err := time.Parse(time.RFC3339, a.expiry)
-	return a, err == nil && c.provider.config.Now().Before(expiry) &&
-		subtle.ConstantTimeCompare([]byte(a.state), []byte(state)) == 1
+	return openAttempt{}, false
 }
 
 // Finish handles r, the provider's redirect to the callback. It returns the argument for the service's Login, and

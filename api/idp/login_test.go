@@ -37,7 +37,7 @@ func TestLogin_OpensSiteUntilBackchannelLogout(t *testing.T) {
 	if got := b.get(b.provider.Authorize(request)).Header().Get("Location"); got != "/page?a=b" || len(b.cookies) != 1 {
 		t.Errorf("got a redirect to %q and %d cookies", got, len(b.cookies))
 	}
-	b.wantHeaders("corp/ann", "finance", "ann@example.org")
+	b.wantHeaders("corp.ann", "finance", "ann@example.org")
 	b.want(b.check("group=finance"), http.StatusNoContent, "")
 	b.want(b.check("role=admin"), http.StatusForbidden, "")
 	b.want(b.get(site+"/.hydrastore/devices"), http.StatusOK, "in use now")
@@ -53,10 +53,10 @@ func TestLogin_NeverBecomesLocalUser(t *testing.T) {
 	local.Groups = []string{"board"}
 	_, err := b.service.CreateUser(t.Context(), operator, local)
 	b.must(err)
-	b.logIn().wantHeaders("corp/ann", "finance", "ann@example.org")
+	b.logIn().wantHeaders("corp.ann", "finance", "ann@example.org")
 	b.want(b.check("role=admin"), http.StatusForbidden, "")
 
-	_, err = b.service.UpdateUser(t.Context(), operator, "corp/ann", session.UserChange{Disabled: new(true)})
+	_, err = b.service.UpdateUser(t.Context(), operator, "corp.ann", session.UserChange{Disabled: new(true)})
 	b.must(err)
 	b.want(b.check(""), http.StatusUnauthorized, "")
 	b.want(b.tryLogIn(sitePath), http.StatusForbidden, denied)
@@ -212,13 +212,13 @@ func TestLogin_MapsClaims(t *testing.T) {
 	t.Parallel()
 	b := newFixture(t, func(c *idp.LoginConfig) { c.UserClaim, c.GroupsClaim = "email", "realm_access.roles" }).browser()
 	b.setClaim("realm_access", map[string]any{"roles": []any{"b", 7, "x,admins", "a"}})
-	b.logIn().wantHeaders("corp/ann@example.org", "a,b", "ann@example.org")
+	b.logIn().wantHeaders("corp.ann@example.org", "a,b", "ann@example.org")
 	b.setClaim("email_verified", false)
 	b.want(b.tryLogIn(sitePath), http.StatusForbidden, denied)
 
 	b = newFixture(t, func(c *idp.LoginConfig) { c.UserClaim = idp.DefaultLoginConfig().UserClaim }).browser()
 	b.setClaim("email_verified", false)
-	b.logIn().wantHeaders("corp/s-1", "finance", "")
+	b.logIn().wantHeaders("corp.s-1", "finance", "")
 }
 
 // A login that the provider completes from its own session is not a recent authentication.
@@ -264,7 +264,7 @@ func TestConsole_RequiresMappedRole(t *testing.T) {
 	if got := done.Header().Get("Refresh"); got != "0; url=/console/policies" || b.cookies[sessionCookie] != "" {
 		t.Errorf("got %d, Refresh %q and the cookies %v", done.Code, got, b.cookies)
 	}
-	b.want(b.get(site+"/console/policies"), http.StatusOK, "corp/ann")
+	b.want(b.get(site+"/console/policies"), http.StatusOK, "corp.ann")
 
 	b.setClaim("groups", []string{})
 	b.revalidateAfter(interval)

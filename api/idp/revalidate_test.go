@@ -18,7 +18,7 @@ func TestRevalidation_RefreshesGroupsAndGainsNoRole(t *testing.T) {
 		t.Errorf("%d sessions were revalidated early", n)
 	}
 	b.revalidateAfter(time.Millisecond)
-	b.wantHeaders("corp/ann", "hr,operators", "ann@example.org")
+	b.wantHeaders("corp.ann", "hr,operators", "ann@example.org")
 	b.want(b.check("role=admin"), http.StatusForbidden, "")
 	for range maxOutage / interval { // each time with the previous refresh token
 		b.revalidateAfter(interval)
@@ -59,7 +59,7 @@ func TestRevalidation_SurvivesShortOutage(t *testing.T) {
 	for _, path := range []string{"/", "/userinfo", ""} {
 		b.setFailingPath(path)
 		b.revalidateAfter(maxOutage / 8)
-		b.wantHeaders("corp/ann", "finance", "ann@example.org")
+		b.wantHeaders("corp.ann", "finance", "ann@example.org")
 	}
 	b.revalidateAfter(maxOutage/2 - time.Second)
 	b.revalidateAfter(maxOutage/2 - time.Second)

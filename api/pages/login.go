@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,7 +49,10 @@ func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form u
 		v.User = checked.User
 	}
 	if v.Again {
-		v.Providers, v.NoPassword = p.providerButtons(v.User), contract.IsProviderUser(v.User)
+		v.Providers, v.NoPassword = nil, slices.Contains(checked.Methods, session.MethodOIDC)
+		if v.NoPassword {
+			v.Providers = p.providerButtons(v.User)
+		}
 	}
 	v.LoggedIn = found && !v.Again
 	return v, err

@@ -68,7 +68,7 @@ func (l providerLogin) finish(ctx context.Context, r *protocol.Request, _ url.Va
 	if err != nil {
 		return protocol.Response{}, l.failure(returnTo, err)
 	}
-	idp.EndAttempt(resp.Header)
+	l.client.EndAttempt(r, l.path, resp.Header)
 	resp.BrowserVerified = true
 	return resp, nil
 }

@@ -15,7 +15,7 @@ func templateValidationViews() (all []pageView) {
 	codes := []string{
 		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
 		problemUnknownSite, problemHandoff, problemCurrentPassword, problemRepeatedPassword, problemNewPassword,
-		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor,
+		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}

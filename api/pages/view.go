@@ -100,7 +100,7 @@ func newErrorView(publicErr *session.Error) *errorView {
 		return p
 	}
 	switch publicErr.Field {
-	case session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor:
+	case session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin:
 		return &errorView{Code: publicErr.Field, Detail: publicErr.Message}
 	}
 	switch publicErr.Code {

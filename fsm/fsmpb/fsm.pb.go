@@ -517,7 +517,7 @@ func (x RevalidateSession_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RevalidateSession_Refusal.Descriptor instead.
 func (RevalidateSession_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{15, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type PutUser_Mode int32
@@ -569,7 +569,7 @@ func (x PutUser_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutUser_Mode.Descriptor instead.
 func (PutUser_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{35, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{36, 0}
 }
 
 type PutSecondFactors_Reason int32
@@ -633,7 +633,7 @@ func (x PutSecondFactors_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutSecondFactors_Reason.Descriptor instead.
 func (PutSecondFactors_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{39, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{40, 0}
 }
 
 type PutPolicy_Mode int32
@@ -685,7 +685,7 @@ func (x PutPolicy_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutPolicy_Mode.Descriptor instead.
 func (PutPolicy_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{41, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{42, 0}
 }
 
 type LoginFailed_Reason int32
@@ -773,7 +773,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{100, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{101, 0}
 }
 
 // Entry is the payload of one log entry. An entry without batches is a tick, which only advances the clock.
@@ -2847,11 +2847,13 @@ type ExternalLogin struct {
 	GrantsPolicy bool                   `protobuf:"varint,1,opt,name=grants_policy,json=grantsPolicy,proto3" json:"grants_policy,omitempty"` // the user may have the named policy regardless of the account; requires a policy
 	Roles        *RoleList              `protobuf:"bytes,2,opt,name=roles,proto3" json:"roles,omitempty"`                                    // of the session, if the user has no account; absent = role user
 	Claims       *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`                                // optional
-	// Set if an identity provider has authenticated the user instead. It requires claims, subject_hash and a user name of
-	// contract.IsProviderUser. An account of that name can only disable the user (forbidden).
-	Provider      *ProviderSession `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`
-	AuthMs        int64            `protobuf:"varint,172,opt,name=auth_ms,json=authMs,proto3" json:"auth_ms,omitempty"`                   // with provider: when the user authenticated there; positive, capped by the entry's clock
-	SharesTokens  bool             `protobuf:"varint,173,opt,name=shares_tokens,json=sharesTokens,proto3" json:"shares_tokens,omitempty"` // with provider: the login also confirms the user's other sessions; see RevalidateSession
+	// Set if an identity provider has authenticated the user instead. It requires claims, pin and subject_hash.
+	Provider     *ProviderSession `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`
+	AuthMs       int64            `protobuf:"varint,172,opt,name=auth_ms,json=authMs,proto3" json:"auth_ms,omitempty"`                   // with provider: when the user authenticated there; positive, capped by the entry's clock
+	SharesTokens bool             `protobuf:"varint,173,opt,name=shares_tokens,json=sharesTokens,proto3" json:"shares_tokens,omitempty"` // with provider: the login also confirms the user's other sessions; see RevalidateSession
+	// With provider. The first login creates an account with this pin. forbidden if the name is another user's, or the
+	// subject has another name.
+	Pin           *Pin `protobuf:"bytes,175,opt,name=pin,proto3" json:"pin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2928,6 +2930,66 @@ func (x *ExternalLogin) GetSharesTokens() bool {
 	return false
 }
 
+func (x *ExternalLogin) GetPin() *Pin {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
+}
+
+// Pin is a session.Pin.
+type Pin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Issuer        string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Pin) Reset() {
+	*x = Pin{}
+	mi := &file_fsm_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Pin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Pin) ProtoMessage() {}
+
+func (x *Pin) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Pin.ProtoReflect.Descriptor instead.
+func (*Pin) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Pin) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *Pin) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
 // ProviderSession is what nodes need to have an identity provider confirm a session.
 type ProviderSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2940,7 +3002,7 @@ type ProviderSession struct {
 
 func (x *ProviderSession) Reset() {
 	*x = ProviderSession{}
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +3014,7 @@ func (x *ProviderSession) String() string {
 func (*ProviderSession) ProtoMessage() {}
 
 func (x *ProviderSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +3027,7 @@ func (x *ProviderSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProviderSession.ProtoReflect.Descriptor instead.
 func (*ProviderSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{14}
+	return file_fsm_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ProviderSession) GetTokens() []byte {
@@ -3008,7 +3070,7 @@ type RevalidateSession struct {
 
 func (x *RevalidateSession) Reset() {
 	*x = RevalidateSession{}
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3082,7 @@ func (x *RevalidateSession) String() string {
 func (*RevalidateSession) ProtoMessage() {}
 
 func (x *RevalidateSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3095,7 @@ func (x *RevalidateSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevalidateSession.ProtoReflect.Descriptor instead.
 func (*RevalidateSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{15}
+	return file_fsm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RevalidateSession) GetId() []byte {
@@ -3090,14 +3152,15 @@ type Claims struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Email         string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
 	Groups        []string               `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
-	ExpiryMs      int64                  `protobuf:"varint,3,opt,name=expiry_ms,json=expiryMs,proto3" json:"expiry_ms,omitempty"` // when the groups expire, or the whole session if it has METHOD_OIDC; positive
+	ExpiryMs      int64                  `protobuf:"varint,3,opt,name=expiry_ms,json=expiryMs,proto3" json:"expiry_ms,omitempty"`           // when the groups expire, or the whole session if it has METHOD_OIDC; positive
+	DisplayName   string                 `protobuf:"bytes,175,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"` // see contract.ValidateDisplayName
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Claims) Reset() {
 	*x = Claims{}
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3172,7 @@ func (x *Claims) String() string {
 func (*Claims) ProtoMessage() {}
 
 func (x *Claims) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3185,7 @@ func (x *Claims) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claims.ProtoReflect.Descriptor instead.
 func (*Claims) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{16}
+	return file_fsm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Claims) GetEmail() string {
@@ -3146,6 +3209,13 @@ func (x *Claims) GetExpiryMs() int64 {
 	return 0
 }
 
+func (x *Claims) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
 // TouchSession records a use of a session. unauthenticated if the session has ended or is bound to another address.
 type TouchSession struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -3165,7 +3235,7 @@ type TouchSession struct {
 
 func (x *TouchSession) Reset() {
 	*x = TouchSession{}
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3247,7 @@ func (x *TouchSession) String() string {
 func (*TouchSession) ProtoMessage() {}
 
 func (x *TouchSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3260,7 @@ func (x *TouchSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchSession.ProtoReflect.Descriptor instead.
 func (*TouchSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{17}
+	return file_fsm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TouchSession) GetKeyHash() []byte {
@@ -3246,7 +3316,7 @@ type TouchBatch struct {
 
 func (x *TouchBatch) Reset() {
 	*x = TouchBatch{}
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3258,7 +3328,7 @@ func (x *TouchBatch) String() string {
 func (*TouchBatch) ProtoMessage() {}
 
 func (x *TouchBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3271,7 +3341,7 @@ func (x *TouchBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchBatch.ProtoReflect.Descriptor instead.
 func (*TouchBatch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{18}
+	return file_fsm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TouchBatch) GetTouches() []*Touch {
@@ -3299,7 +3369,7 @@ type Touch struct {
 
 func (x *Touch) Reset() {
 	*x = Touch{}
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3381,7 @@ func (x *Touch) String() string {
 func (*Touch) ProtoMessage() {}
 
 func (x *Touch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3394,7 @@ func (x *Touch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Touch.ProtoReflect.Descriptor instead.
 func (*Touch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{19}
+	return file_fsm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Touch) GetId() []byte {
@@ -3389,7 +3459,7 @@ type TimestampUpdate struct {
 
 func (x *TimestampUpdate) Reset() {
 	*x = TimestampUpdate{}
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3471,7 @@ func (x *TimestampUpdate) String() string {
 func (*TimestampUpdate) ProtoMessage() {}
 
 func (x *TimestampUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3484,7 @@ func (x *TimestampUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimestampUpdate.ProtoReflect.Descriptor instead.
 func (*TimestampUpdate) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{20}
+	return file_fsm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TimestampUpdate) GetField() []byte {
@@ -3450,7 +3520,7 @@ type TimestampChange struct {
 
 func (x *TimestampChange) Reset() {
 	*x = TimestampChange{}
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +3532,7 @@ func (x *TimestampChange) String() string {
 func (*TimestampChange) ProtoMessage() {}
 
 func (x *TimestampChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3545,7 @@ func (x *TimestampChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimestampChange.ProtoReflect.Descriptor instead.
 func (*TimestampChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{21}
+	return file_fsm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TimestampChange) GetOffset() uint32 {
@@ -3510,7 +3580,7 @@ type AttributeChange struct {
 
 func (x *AttributeChange) Reset() {
 	*x = AttributeChange{}
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3522,7 +3592,7 @@ func (x *AttributeChange) String() string {
 func (*AttributeChange) ProtoMessage() {}
 
 func (x *AttributeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3535,7 +3605,7 @@ func (x *AttributeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeChange.ProtoReflect.Descriptor instead.
 func (*AttributeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{22}
+	return file_fsm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AttributeChange) GetName() string {
@@ -3576,7 +3646,7 @@ type PatchAttributes struct {
 
 func (x *PatchAttributes) Reset() {
 	*x = PatchAttributes{}
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3588,7 +3658,7 @@ func (x *PatchAttributes) String() string {
 func (*PatchAttributes) ProtoMessage() {}
 
 func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3601,7 +3671,7 @@ func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchAttributes.ProtoReflect.Descriptor instead.
 func (*PatchAttributes) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{23}
+	return file_fsm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PatchAttributes) GetKeyHash() []byte {
@@ -3671,7 +3741,7 @@ type AlterSession struct {
 
 func (x *AlterSession) Reset() {
 	*x = AlterSession{}
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3753,7 @@ func (x *AlterSession) String() string {
 func (*AlterSession) ProtoMessage() {}
 
 func (x *AlterSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3766,7 @@ func (x *AlterSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSession.ProtoReflect.Descriptor instead.
 func (*AlterSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{24}
+	return file_fsm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AlterSession) GetKeyHash() []byte {
@@ -3763,7 +3833,7 @@ type PatchPreferences struct {
 
 func (x *PatchPreferences) Reset() {
 	*x = PatchPreferences{}
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3775,7 +3845,7 @@ func (x *PatchPreferences) String() string {
 func (*PatchPreferences) ProtoMessage() {}
 
 func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3788,7 +3858,7 @@ func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchPreferences.ProtoReflect.Descriptor instead.
 func (*PatchPreferences) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{25}
+	return file_fsm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PatchPreferences) GetKeyHash() []byte {
@@ -3843,7 +3913,7 @@ type RotateSession struct {
 
 func (x *RotateSession) Reset() {
 	*x = RotateSession{}
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3855,7 +3925,7 @@ func (x *RotateSession) String() string {
 func (*RotateSession) ProtoMessage() {}
 
 func (x *RotateSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3868,7 +3938,7 @@ func (x *RotateSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSession.ProtoReflect.Descriptor instead.
 func (*RotateSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{26}
+	return file_fsm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RotateSession) GetKeyHash() []byte {
@@ -3936,7 +4006,7 @@ type Reauthentication struct {
 
 func (x *Reauthentication) Reset() {
 	*x = Reauthentication{}
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4018,7 @@ func (x *Reauthentication) String() string {
 func (*Reauthentication) ProtoMessage() {}
 
 func (x *Reauthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4031,7 @@ func (x *Reauthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reauthentication.ProtoReflect.Descriptor instead.
 func (*Reauthentication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{27}
+	return file_fsm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Reauthentication) GetTrusted() bool {
@@ -4020,7 +4090,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4032,7 +4102,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4045,7 +4115,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{28}
+	return file_fsm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RevokeSession) GetKeyHash() []byte {
@@ -4088,7 +4158,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4100,7 +4170,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4113,7 +4183,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{29}
+	return file_fsm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RevokeSessions) GetIds() [][]byte {
@@ -4143,7 +4213,7 @@ type RevokeUserSessions struct {
 
 func (x *RevokeUserSessions) Reset() {
 	*x = RevokeUserSessions{}
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4155,7 +4225,7 @@ func (x *RevokeUserSessions) String() string {
 func (*RevokeUserSessions) ProtoMessage() {}
 
 func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4168,7 +4238,7 @@ func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeUserSessions.ProtoReflect.Descriptor instead.
 func (*RevokeUserSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{30}
+	return file_fsm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RevokeUserSessions) GetUser() string {
@@ -4216,7 +4286,7 @@ type BindDevice struct {
 
 func (x *BindDevice) Reset() {
 	*x = BindDevice{}
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4298,7 @@ func (x *BindDevice) String() string {
 func (*BindDevice) ProtoMessage() {}
 
 func (x *BindDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4311,7 @@ func (x *BindDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BindDevice.ProtoReflect.Descriptor instead.
 func (*BindDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{31}
+	return file_fsm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BindDevice) GetKeyHash() []byte {
@@ -4301,7 +4371,7 @@ type RotateByDevice struct {
 
 func (x *RotateByDevice) Reset() {
 	*x = RotateByDevice{}
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4313,7 +4383,7 @@ func (x *RotateByDevice) String() string {
 func (*RotateByDevice) ProtoMessage() {}
 
 func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4326,7 +4396,7 @@ func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateByDevice.ProtoReflect.Descriptor instead.
 func (*RotateByDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{32}
+	return file_fsm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RotateByDevice) GetId() []byte {
@@ -4373,7 +4443,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4385,7 +4455,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4398,7 +4468,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{33}
+	return file_fsm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RoleList) GetRoles() []Role {
@@ -4417,7 +4487,7 @@ type NameList struct {
 
 func (x *NameList) Reset() {
 	*x = NameList{}
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4429,7 +4499,7 @@ func (x *NameList) String() string {
 func (*NameList) ProtoMessage() {}
 
 func (x *NameList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4442,7 +4512,7 @@ func (x *NameList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameList.ProtoReflect.Descriptor instead.
 func (*NameList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{34}
+	return file_fsm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NameList) GetNames() []string {
@@ -4484,7 +4554,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4496,7 +4566,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4509,7 +4579,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{35}
+	return file_fsm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PutUser) GetName() string {
@@ -4645,7 +4715,7 @@ type UpgradePassword struct {
 
 func (x *UpgradePassword) Reset() {
 	*x = UpgradePassword{}
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4657,7 +4727,7 @@ func (x *UpgradePassword) String() string {
 func (*UpgradePassword) ProtoMessage() {}
 
 func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4670,7 +4740,7 @@ func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradePassword.ProtoReflect.Descriptor instead.
 func (*UpgradePassword) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{36}
+	return file_fsm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpgradePassword) GetUser() string {
@@ -4716,7 +4786,7 @@ type SecondFactors struct {
 
 func (x *SecondFactors) Reset() {
 	*x = SecondFactors{}
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4728,7 +4798,7 @@ func (x *SecondFactors) String() string {
 func (*SecondFactors) ProtoMessage() {}
 
 func (x *SecondFactors) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4741,7 +4811,7 @@ func (x *SecondFactors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondFactors.ProtoReflect.Descriptor instead.
 func (*SecondFactors) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{37}
+	return file_fsm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SecondFactors) GetVersion() uint64 {
@@ -4802,7 +4872,7 @@ type Passkey struct {
 
 func (x *Passkey) Reset() {
 	*x = Passkey{}
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4814,7 +4884,7 @@ func (x *Passkey) String() string {
 func (*Passkey) ProtoMessage() {}
 
 func (x *Passkey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4827,7 +4897,7 @@ func (x *Passkey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Passkey.ProtoReflect.Descriptor instead.
 func (*Passkey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{38}
+	return file_fsm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Passkey) GetId() []byte {
@@ -4896,7 +4966,7 @@ type PutSecondFactors struct {
 
 func (x *PutSecondFactors) Reset() {
 	*x = PutSecondFactors{}
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4908,7 +4978,7 @@ func (x *PutSecondFactors) String() string {
 func (*PutSecondFactors) ProtoMessage() {}
 
 func (x *PutSecondFactors) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4921,7 +4991,7 @@ func (x *PutSecondFactors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecondFactors.ProtoReflect.Descriptor instead.
 func (*PutSecondFactors) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{39}
+	return file_fsm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PutSecondFactors) GetUser() string {
@@ -4978,7 +5048,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +5060,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5073,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{40}
+	return file_fsm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -5063,7 +5133,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5145,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5158,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{41}
+	return file_fsm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PutPolicy) GetName() string {
@@ -5280,7 +5350,7 @@ type PutLimits struct {
 
 func (x *PutLimits) Reset() {
 	*x = PutLimits{}
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5292,7 +5362,7 @@ func (x *PutLimits) String() string {
 func (*PutLimits) ProtoMessage() {}
 
 func (x *PutLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5305,7 +5375,7 @@ func (x *PutLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLimits.ProtoReflect.Descriptor instead.
 func (*PutLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{42}
+	return file_fsm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PutLimits) GetMaxSessions() uint32 {
@@ -5355,7 +5425,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5367,7 +5437,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5380,7 +5450,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{43}
+	return file_fsm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DeletePolicy) GetName() string {
@@ -5415,7 +5485,7 @@ type AttemptLimit struct {
 
 func (x *AttemptLimit) Reset() {
 	*x = AttemptLimit{}
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5497,7 @@ func (x *AttemptLimit) String() string {
 func (*AttemptLimit) ProtoMessage() {}
 
 func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5510,7 @@ func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptLimit.ProtoReflect.Descriptor instead.
 func (*AttemptLimit) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{44}
+	return file_fsm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AttemptLimit) GetAttempts() uint32 {
@@ -5475,7 +5545,7 @@ type TakeAttempt struct {
 
 func (x *TakeAttempt) Reset() {
 	*x = TakeAttempt{}
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5487,7 +5557,7 @@ func (x *TakeAttempt) String() string {
 func (*TakeAttempt) ProtoMessage() {}
 
 func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5500,7 +5570,7 @@ func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeAttempt.ProtoReflect.Descriptor instead.
 func (*TakeAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{45}
+	return file_fsm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TakeAttempt) GetAddress() []byte {
@@ -5558,7 +5628,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5640,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5653,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{46}
+	return file_fsm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Attempt) GetAddress() []byte {
@@ -5667,7 +5737,7 @@ type RefundAttempt struct {
 
 func (x *RefundAttempt) Reset() {
 	*x = RefundAttempt{}
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5679,7 +5749,7 @@ func (x *RefundAttempt) String() string {
 func (*RefundAttempt) ProtoMessage() {}
 
 func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5692,7 +5762,7 @@ func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundAttempt.ProtoReflect.Descriptor instead.
 func (*RefundAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{47}
+	return file_fsm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RefundAttempt) GetAttempt() *Attempt {
@@ -5723,7 +5793,7 @@ type ResetAttempts struct {
 
 func (x *ResetAttempts) Reset() {
 	*x = ResetAttempts{}
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5735,7 +5805,7 @@ func (x *ResetAttempts) String() string {
 func (*ResetAttempts) ProtoMessage() {}
 
 func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5748,7 +5818,7 @@ func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAttempts.ProtoReflect.Descriptor instead.
 func (*ResetAttempts) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{48}
+	return file_fsm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ResetAttempts) GetUser() string {
@@ -5795,7 +5865,7 @@ type PutSealKey struct {
 
 func (x *PutSealKey) Reset() {
 	*x = PutSealKey{}
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5807,7 +5877,7 @@ func (x *PutSealKey) String() string {
 func (*PutSealKey) ProtoMessage() {}
 
 func (x *PutSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5820,7 +5890,7 @@ func (x *PutSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSealKey.ProtoReflect.Descriptor instead.
 func (*PutSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{49}
+	return file_fsm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PutSealKey) GetAfter() uint32 {
@@ -5876,7 +5946,7 @@ type HoldSealKeys struct {
 
 func (x *HoldSealKeys) Reset() {
 	*x = HoldSealKeys{}
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5888,7 +5958,7 @@ func (x *HoldSealKeys) String() string {
 func (*HoldSealKeys) ProtoMessage() {}
 
 func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5901,7 +5971,7 @@ func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSealKeys.ProtoReflect.Descriptor instead.
 func (*HoldSealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{50}
+	return file_fsm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *HoldSealKeys) GetNode() string {
@@ -5930,7 +6000,7 @@ type QuerySealKeys struct {
 
 func (x *QuerySealKeys) Reset() {
 	*x = QuerySealKeys{}
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5942,7 +6012,7 @@ func (x *QuerySealKeys) String() string {
 func (*QuerySealKeys) ProtoMessage() {}
 
 func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5955,7 +6025,7 @@ func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySealKeys.ProtoReflect.Descriptor instead.
 func (*QuerySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{51}
+	return file_fsm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *QuerySealKeys) GetQueryId() uint64 {
@@ -5984,7 +6054,7 @@ type ReplySealKeys struct {
 
 func (x *ReplySealKeys) Reset() {
 	*x = ReplySealKeys{}
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5996,7 +6066,7 @@ func (x *ReplySealKeys) String() string {
 func (*ReplySealKeys) ProtoMessage() {}
 
 func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6009,7 +6079,7 @@ func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplySealKeys.ProtoReflect.Descriptor instead.
 func (*ReplySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{52}
+	return file_fsm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReplySealKeys) GetQueryId() uint64 {
@@ -6044,7 +6114,7 @@ type SealedChange struct {
 
 func (x *SealedChange) Reset() {
 	*x = SealedChange{}
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6056,7 +6126,7 @@ func (x *SealedChange) String() string {
 func (*SealedChange) ProtoMessage() {}
 
 func (x *SealedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6069,7 +6139,7 @@ func (x *SealedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedChange.ProtoReflect.Descriptor instead.
 func (*SealedChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{53}
+	return file_fsm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SealedChange) GetName() string {
@@ -6106,7 +6176,7 @@ type ReplaceSealed struct {
 
 func (x *ReplaceSealed) Reset() {
 	*x = ReplaceSealed{}
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6118,7 +6188,7 @@ func (x *ReplaceSealed) String() string {
 func (*ReplaceSealed) ProtoMessage() {}
 
 func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6131,7 +6201,7 @@ func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceSealed.ProtoReflect.Descriptor instead.
 func (*ReplaceSealed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{54}
+	return file_fsm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReplaceSealed) GetId() []byte {
@@ -6168,7 +6238,7 @@ type PutChallengeSecret struct {
 
 func (x *PutChallengeSecret) Reset() {
 	*x = PutChallengeSecret{}
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6180,7 +6250,7 @@ func (x *PutChallengeSecret) String() string {
 func (*PutChallengeSecret) ProtoMessage() {}
 
 func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6193,7 +6263,7 @@ func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChallengeSecret.ProtoReflect.Descriptor instead.
 func (*PutChallengeSecret) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{55}
+	return file_fsm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PutChallengeSecret) GetHourMs() int64 {
@@ -6224,7 +6294,7 @@ type UseChallenge struct {
 
 func (x *UseChallenge) Reset() {
 	*x = UseChallenge{}
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6236,7 +6306,7 @@ func (x *UseChallenge) String() string {
 func (*UseChallenge) ProtoMessage() {}
 
 func (x *UseChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6249,7 +6319,7 @@ func (x *UseChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseChallenge.ProtoReflect.Descriptor instead.
 func (*UseChallenge) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{56}
+	return file_fsm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *UseChallenge) GetHash() []byte {
@@ -6286,7 +6356,7 @@ type HoldLease struct {
 
 func (x *HoldLease) Reset() {
 	*x = HoldLease{}
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6298,7 +6368,7 @@ func (x *HoldLease) String() string {
 func (*HoldLease) ProtoMessage() {}
 
 func (x *HoldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6311,7 +6381,7 @@ func (x *HoldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldLease.ProtoReflect.Descriptor instead.
 func (*HoldLease) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{57}
+	return file_fsm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *HoldLease) GetName() string {
@@ -6365,7 +6435,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6377,7 +6447,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6390,7 +6460,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{58}
+	return file_fsm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BeginImport) GetOrigin() string {
@@ -6471,7 +6541,7 @@ type ImportRevisions struct {
 
 func (x *ImportRevisions) Reset() {
 	*x = ImportRevisions{}
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6483,7 +6553,7 @@ func (x *ImportRevisions) String() string {
 func (*ImportRevisions) ProtoMessage() {}
 
 func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6496,7 +6566,7 @@ func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRevisions.ProtoReflect.Descriptor instead.
 func (*ImportRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{59}
+	return file_fsm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ImportRevisions) GetOrigin() string {
@@ -6533,7 +6603,7 @@ type ImportUsers struct {
 
 func (x *ImportUsers) Reset() {
 	*x = ImportUsers{}
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6545,7 +6615,7 @@ func (x *ImportUsers) String() string {
 func (*ImportUsers) ProtoMessage() {}
 
 func (x *ImportUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6558,7 +6628,7 @@ func (x *ImportUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsers.ProtoReflect.Descriptor instead.
 func (*ImportUsers) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{60}
+	return file_fsm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ImportUsers) GetOrigin() string {
@@ -6597,7 +6667,7 @@ type ImportSessions struct {
 
 func (x *ImportSessions) Reset() {
 	*x = ImportSessions{}
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6609,7 +6679,7 @@ func (x *ImportSessions) String() string {
 func (*ImportSessions) ProtoMessage() {}
 
 func (x *ImportSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6622,7 +6692,7 @@ func (x *ImportSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSessions.ProtoReflect.Descriptor instead.
 func (*ImportSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{61}
+	return file_fsm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ImportSessions) GetOrigin() string {
@@ -6661,7 +6731,7 @@ type FinishImport struct {
 
 func (x *FinishImport) Reset() {
 	*x = FinishImport{}
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6673,7 +6743,7 @@ func (x *FinishImport) String() string {
 func (*FinishImport) ProtoMessage() {}
 
 func (x *FinishImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6686,7 +6756,7 @@ func (x *FinishImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishImport.ProtoReflect.Descriptor instead.
 func (*FinishImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{62}
+	return file_fsm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FinishImport) GetOrigin() string {
@@ -6727,7 +6797,7 @@ type CloseCluster struct {
 
 func (x *CloseCluster) Reset() {
 	*x = CloseCluster{}
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6739,7 +6809,7 @@ func (x *CloseCluster) String() string {
 func (*CloseCluster) ProtoMessage() {}
 
 func (x *CloseCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6752,7 +6822,7 @@ func (x *CloseCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseCluster.ProtoReflect.Descriptor instead.
 func (*CloseCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{63}
+	return file_fsm_proto_rawDescGZIP(), []int{64}
 }
 
 // LeaveCluster records that the target serves a closed cluster's sessions from now on. It is idempotent. conflict with
@@ -6767,7 +6837,7 @@ type LeaveCluster struct {
 
 func (x *LeaveCluster) Reset() {
 	*x = LeaveCluster{}
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6779,7 +6849,7 @@ func (x *LeaveCluster) String() string {
 func (*LeaveCluster) ProtoMessage() {}
 
 func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6792,7 +6862,7 @@ func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCluster.ProtoReflect.Descriptor instead.
 func (*LeaveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{64}
+	return file_fsm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LeaveCluster) GetCloseId() uint64 {
@@ -6822,7 +6892,7 @@ type OpenCluster struct {
 
 func (x *OpenCluster) Reset() {
 	*x = OpenCluster{}
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6834,7 +6904,7 @@ func (x *OpenCluster) String() string {
 func (*OpenCluster) ProtoMessage() {}
 
 func (x *OpenCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6847,7 +6917,7 @@ func (x *OpenCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenCluster.ProtoReflect.Descriptor instead.
 func (*OpenCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{65}
+	return file_fsm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *OpenCluster) GetCloseId() uint64 {
@@ -6874,7 +6944,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6886,7 +6956,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6899,7 +6969,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{66}
+	return file_fsm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StoredPolicy) GetPolicy() *PutPolicy {
@@ -6927,7 +6997,7 @@ type StoredRevisions struct {
 
 func (x *StoredRevisions) Reset() {
 	*x = StoredRevisions{}
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6939,7 +7009,7 @@ func (x *StoredRevisions) String() string {
 func (*StoredRevisions) ProtoMessage() {}
 
 func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6952,7 +7022,7 @@ func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevisions.ProtoReflect.Descriptor instead.
 func (*StoredRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{67}
+	return file_fsm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StoredRevisions) GetPolicy() string {
@@ -6980,7 +7050,7 @@ type StoredLifetime struct {
 
 func (x *StoredLifetime) Reset() {
 	*x = StoredLifetime{}
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6992,7 +7062,7 @@ func (x *StoredLifetime) String() string {
 func (*StoredLifetime) ProtoMessage() {}
 
 func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7005,7 +7075,7 @@ func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLifetime.ProtoReflect.Descriptor instead.
 func (*StoredLifetime) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{68}
+	return file_fsm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StoredLifetime) GetUntilMs() int64 {
@@ -7037,7 +7107,7 @@ type StoredSealKey struct {
 
 func (x *StoredSealKey) Reset() {
 	*x = StoredSealKey{}
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7049,7 +7119,7 @@ func (x *StoredSealKey) String() string {
 func (*StoredSealKey) ProtoMessage() {}
 
 func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7062,7 +7132,7 @@ func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSealKey.ProtoReflect.Descriptor instead.
 func (*StoredSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{69}
+	return file_fsm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StoredSealKey) GetId() uint32 {
@@ -7119,7 +7189,7 @@ type StoredLimits struct {
 
 func (x *StoredLimits) Reset() {
 	*x = StoredLimits{}
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7131,7 +7201,7 @@ func (x *StoredLimits) String() string {
 func (*StoredLimits) ProtoMessage() {}
 
 func (x *StoredLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7144,7 +7214,7 @@ func (x *StoredLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLimits.ProtoReflect.Descriptor instead.
 func (*StoredLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{70}
+	return file_fsm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StoredLimits) GetMaxSessions() uint32 {
@@ -7190,7 +7260,7 @@ type StoredUser struct {
 
 func (x *StoredUser) Reset() {
 	*x = StoredUser{}
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7202,7 +7272,7 @@ func (x *StoredUser) String() string {
 func (*StoredUser) ProtoMessage() {}
 
 func (x *StoredUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7215,7 +7285,7 @@ func (x *StoredUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredUser.ProtoReflect.Descriptor instead.
 func (*StoredUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{71}
+	return file_fsm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StoredUser) GetName() string {
@@ -7267,13 +7337,14 @@ type StoredAccount struct {
 	Email         string                 `protobuf:"bytes,170,opt,name=email,proto3" json:"email,omitempty"`           // empty in the account of an application
 	Groups        []string               `protobuf:"bytes,171,rep,name=groups,proto3" json:"groups,omitempty"`         // the same
 	Sites         []string               `protobuf:"bytes,200,rep,name=sites,proto3" json:"sites,omitempty"`           // see PutUser; empty in the account of an application
+	Pin           *Pin                   `protobuf:"bytes,175,opt,name=pin,proto3" json:"pin,omitempty"`               // of a provider's user, who has the role user and no other setting
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredAccount) Reset() {
 	*x = StoredAccount{}
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7285,7 +7356,7 @@ func (x *StoredAccount) String() string {
 func (*StoredAccount) ProtoMessage() {}
 
 func (x *StoredAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7298,7 +7369,7 @@ func (x *StoredAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAccount.ProtoReflect.Descriptor instead.
 func (*StoredAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{72}
+	return file_fsm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StoredAccount) GetPasswordHash() string {
@@ -7385,6 +7456,13 @@ func (x *StoredAccount) GetSites() []string {
 	return nil
 }
 
+func (x *StoredAccount) GetPin() *Pin {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
+}
+
 // StoredApplication: see PutApplication and Classify.
 type StoredApplication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7399,7 +7477,7 @@ type StoredApplication struct {
 
 func (x *StoredApplication) Reset() {
 	*x = StoredApplication{}
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7411,7 +7489,7 @@ func (x *StoredApplication) String() string {
 func (*StoredApplication) ProtoMessage() {}
 
 func (x *StoredApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7424,7 +7502,7 @@ func (x *StoredApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApplication.ProtoReflect.Descriptor instead.
 func (*StoredApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{73}
+	return file_fsm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StoredApplication) GetSettings() *ApplicationSettings {
@@ -7502,7 +7580,7 @@ type StoredSession struct {
 
 func (x *StoredSession) Reset() {
 	*x = StoredSession{}
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7514,7 +7592,7 @@ func (x *StoredSession) String() string {
 func (*StoredSession) ProtoMessage() {}
 
 func (x *StoredSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7527,7 +7605,7 @@ func (x *StoredSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSession.ProtoReflect.Descriptor instead.
 func (*StoredSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StoredSession) GetKeyHash() []byte {
@@ -7768,7 +7846,7 @@ type StoredDevice struct {
 
 func (x *StoredDevice) Reset() {
 	*x = StoredDevice{}
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7780,7 +7858,7 @@ func (x *StoredDevice) String() string {
 func (*StoredDevice) ProtoMessage() {}
 
 func (x *StoredDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7793,7 +7871,7 @@ func (x *StoredDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDevice.ProtoReflect.Descriptor instead.
 func (*StoredDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *StoredDevice) GetPublicKey() []byte {
@@ -7845,7 +7923,7 @@ type StoredValue struct {
 
 func (x *StoredValue) Reset() {
 	*x = StoredValue{}
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7857,7 +7935,7 @@ func (x *StoredValue) String() string {
 func (*StoredValue) ProtoMessage() {}
 
 func (x *StoredValue) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7870,7 +7948,7 @@ func (x *StoredValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredValue.ProtoReflect.Descriptor instead.
 func (*StoredValue) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StoredValue) GetApplication() string {
@@ -7920,7 +7998,7 @@ type RetiredKey struct {
 
 func (x *RetiredKey) Reset() {
 	*x = RetiredKey{}
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7932,7 +8010,7 @@ func (x *RetiredKey) String() string {
 func (*RetiredKey) ProtoMessage() {}
 
 func (x *RetiredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7945,7 +8023,7 @@ func (x *RetiredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetiredKey.ProtoReflect.Descriptor instead.
 func (*RetiredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RetiredKey) GetHash() []byte {
@@ -7985,7 +8063,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7997,7 +8075,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8010,7 +8088,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StoredKey) GetApplication() string {
@@ -8080,7 +8158,7 @@ type Tombstone struct {
 
 func (x *Tombstone) Reset() {
 	*x = Tombstone{}
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8092,7 +8170,7 @@ func (x *Tombstone) String() string {
 func (*Tombstone) ProtoMessage() {}
 
 func (x *Tombstone) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8105,7 +8183,7 @@ func (x *Tombstone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tombstone.ProtoReflect.Descriptor instead.
 func (*Tombstone) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Tombstone) GetName() []byte {
@@ -8184,7 +8262,7 @@ type ImportKeys struct {
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8196,7 +8274,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8209,7 +8287,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ImportKeys) GetOrigin() string {
@@ -8258,7 +8336,7 @@ type ApplicationSettings struct {
 
 func (x *ApplicationSettings) Reset() {
 	*x = ApplicationSettings{}
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8270,7 +8348,7 @@ func (x *ApplicationSettings) String() string {
 func (*ApplicationSettings) ProtoMessage() {}
 
 func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8283,7 +8361,7 @@ func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationSettings.ProtoReflect.Descriptor instead.
 func (*ApplicationSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ApplicationSettings) GetPolicy() string {
@@ -8368,7 +8446,7 @@ type PutApplication struct {
 
 func (x *PutApplication) Reset() {
 	*x = PutApplication{}
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8380,7 +8458,7 @@ func (x *PutApplication) String() string {
 func (*PutApplication) ProtoMessage() {}
 
 func (x *PutApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8393,7 +8471,7 @@ func (x *PutApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutApplication.ProtoReflect.Descriptor instead.
 func (*PutApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PutApplication) GetName() string {
@@ -8454,7 +8532,7 @@ type DeclareKeys struct {
 
 func (x *DeclareKeys) Reset() {
 	*x = DeclareKeys{}
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8466,7 +8544,7 @@ func (x *DeclareKeys) String() string {
 func (*DeclareKeys) ProtoMessage() {}
 
 func (x *DeclareKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8479,7 +8557,7 @@ func (x *DeclareKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareKeys.ProtoReflect.Descriptor instead.
 func (*DeclareKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DeclareKeys) GetUser() string {
@@ -8528,7 +8606,7 @@ type DeleteApplication struct {
 
 func (x *DeleteApplication) Reset() {
 	*x = DeleteApplication{}
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8540,7 +8618,7 @@ func (x *DeleteApplication) String() string {
 func (*DeleteApplication) ProtoMessage() {}
 
 func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8553,7 +8631,7 @@ func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteApplication.ProtoReflect.Descriptor instead.
 func (*DeleteApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DeleteApplication) GetName() string {
@@ -8587,7 +8665,7 @@ type Transact struct {
 
 func (x *Transact) Reset() {
 	*x = Transact{}
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8599,7 +8677,7 @@ func (x *Transact) String() string {
 func (*Transact) ProtoMessage() {}
 
 func (x *Transact) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8612,7 +8690,7 @@ func (x *Transact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transact.ProtoReflect.Descriptor instead.
 func (*Transact) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Transact) GetCaller() *Caller {
@@ -8680,7 +8758,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8692,7 +8770,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8705,7 +8783,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Transaction) GetOperations() []*Operation {
@@ -8773,7 +8851,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8785,7 +8863,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8798,7 +8876,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Operation) GetDb() uint32 {
@@ -8863,7 +8941,7 @@ type OwnerHint struct {
 
 func (x *OwnerHint) Reset() {
 	*x = OwnerHint{}
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8875,7 +8953,7 @@ func (x *OwnerHint) String() string {
 func (*OwnerHint) ProtoMessage() {}
 
 func (x *OwnerHint) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8888,7 +8966,7 @@ func (x *OwnerHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
 func (*OwnerHint) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *OwnerHint) GetArg() uint32 {
@@ -8967,7 +9045,7 @@ type Classify struct {
 
 func (x *Classify) Reset() {
 	*x = Classify{}
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8979,7 +9057,7 @@ func (x *Classify) String() string {
 func (*Classify) ProtoMessage() {}
 
 func (x *Classify) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8992,7 +9070,7 @@ func (x *Classify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Classify.ProtoReflect.Descriptor instead.
 func (*Classify) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Classify) GetApplication() string {
@@ -9028,7 +9106,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9040,7 +9118,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9053,7 +9131,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Watch) GetDb() uint32 {
@@ -9096,7 +9174,7 @@ type Incident struct {
 
 func (x *Incident) Reset() {
 	*x = Incident{}
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9108,7 +9186,7 @@ func (x *Incident) String() string {
 func (*Incident) ProtoMessage() {}
 
 func (x *Incident) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9121,7 +9199,7 @@ func (x *Incident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incident.ProtoReflect.Descriptor instead.
 func (*Incident) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Incident) GetKind() string {
@@ -9156,7 +9234,7 @@ type TransactResult struct {
 
 func (x *TransactResult) Reset() {
 	*x = TransactResult{}
-	mi := &file_fsm_proto_msgTypes[92]
+	mi := &file_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9168,7 +9246,7 @@ func (x *TransactResult) String() string {
 func (*TransactResult) ProtoMessage() {}
 
 func (x *TransactResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[92]
+	mi := &file_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9181,7 +9259,7 @@ func (x *TransactResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResult.ProtoReflect.Descriptor instead.
 func (*TransactResult) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *TransactResult) GetOutcomes() []*Outcome {
@@ -9219,7 +9297,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fsm_proto_msgTypes[93]
+	mi := &file_fsm_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9231,7 +9309,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[93]
+	mi := &file_fsm_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9244,7 +9322,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Outcome) GetReplies() []*Reply {
@@ -9292,7 +9370,7 @@ type KeyName struct {
 
 func (x *KeyName) Reset() {
 	*x = KeyName{}
-	mi := &file_fsm_proto_msgTypes[94]
+	mi := &file_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9304,7 +9382,7 @@ func (x *KeyName) String() string {
 func (*KeyName) ProtoMessage() {}
 
 func (x *KeyName) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[94]
+	mi := &file_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9317,7 +9395,7 @@ func (x *KeyName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyName.ProtoReflect.Descriptor instead.
 func (*KeyName) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *KeyName) GetDb() uint32 {
@@ -9346,7 +9424,7 @@ type LoadedSession struct {
 
 func (x *LoadedSession) Reset() {
 	*x = LoadedSession{}
-	mi := &file_fsm_proto_msgTypes[95]
+	mi := &file_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9358,7 +9436,7 @@ func (x *LoadedSession) String() string {
 func (*LoadedSession) ProtoMessage() {}
 
 func (x *LoadedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[95]
+	mi := &file_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9371,7 +9449,7 @@ func (x *LoadedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadedSession.ProtoReflect.Descriptor instead.
 func (*LoadedSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *LoadedSession) GetDb() uint32 {
@@ -9408,7 +9486,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_fsm_proto_msgTypes[96]
+	mi := &file_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9420,7 +9498,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[96]
+	mi := &file_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9433,7 +9511,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Reply) GetKind() uint32 {
@@ -9474,7 +9552,7 @@ type SetFormatLevel struct {
 
 func (x *SetFormatLevel) Reset() {
 	*x = SetFormatLevel{}
-	mi := &file_fsm_proto_msgTypes[97]
+	mi := &file_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9486,7 +9564,7 @@ func (x *SetFormatLevel) String() string {
 func (*SetFormatLevel) ProtoMessage() {}
 
 func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[97]
+	mi := &file_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9499,7 +9577,7 @@ func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFormatLevel.ProtoReflect.Descriptor instead.
 func (*SetFormatLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SetFormatLevel) GetLevel() uint32 {
@@ -9517,7 +9595,7 @@ type NoOp struct {
 
 func (x *NoOp) Reset() {
 	*x = NoOp{}
-	mi := &file_fsm_proto_msgTypes[98]
+	mi := &file_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9529,7 +9607,7 @@ func (x *NoOp) String() string {
 func (*NoOp) ProtoMessage() {}
 
 func (x *NoOp) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[98]
+	mi := &file_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9542,7 +9620,7 @@ func (x *NoOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoOp.ProtoReflect.Descriptor instead.
 func (*NoOp) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 // ReportBackup records in the audit log that an admin or an operator starts a backup.
@@ -9555,7 +9633,7 @@ type ReportBackup struct {
 
 func (x *ReportBackup) Reset() {
 	*x = ReportBackup{}
-	mi := &file_fsm_proto_msgTypes[99]
+	mi := &file_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9567,7 +9645,7 @@ func (x *ReportBackup) String() string {
 func (*ReportBackup) ProtoMessage() {}
 
 func (x *ReportBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[99]
+	mi := &file_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9580,7 +9658,7 @@ func (x *ReportBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBackup.ProtoReflect.Descriptor instead.
 func (*ReportBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ReportBackup) GetCaller() *Caller {
@@ -9604,7 +9682,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[100]
+	mi := &file_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9616,7 +9694,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[100]
+	mi := &file_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9629,7 +9707,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -9681,7 +9759,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_fsm_proto_msgTypes[101]
+	mi := &file_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9693,7 +9771,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[101]
+	mi := &file_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9706,7 +9784,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Rejection) GetCode() string {
@@ -9755,7 +9833,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[102]
+	mi := &file_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9767,7 +9845,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[102]
+	mi := &file_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9780,7 +9858,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -9820,7 +9898,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[103]
+	mi := &file_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9832,7 +9910,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[103]
+	mi := &file_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9845,7 +9923,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Result) GetRejection() *Rejection {
@@ -10029,6 +10107,7 @@ type SessionState struct {
 	Groups            []string               `protobuf:"bytes,171,rep,name=groups,proto3" json:"groups,omitempty"`
 	GroupsExpiryMs    int64                  `protobuf:"varint,172,opt,name=groups_expiry_ms,json=groupsExpiryMs,proto3" json:"groups_expiry_ms,omitempty"`
 	SecondFactor      bool                   `protobuf:"varint,186,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`
+	DisplayName       string                 `protobuf:"bytes,175,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Audience          string                 `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -10036,7 +10115,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[104]
+	mi := &file_fsm_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10048,7 +10127,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[104]
+	mi := &file_fsm_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10061,7 +10140,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -10302,6 +10381,13 @@ func (x *SessionState) GetSecondFactor() bool {
 	return false
 }
 
+func (x *SessionState) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
 func (x *SessionState) GetAudience() string {
 	if x != nil {
 		return x.Audience
@@ -10491,14 +10577,18 @@ const file_fsm_proto_rawDesc = "" +
 	"realmUsers\x12\x1d\n" +
 	"\n" +
 	"token_hash\x18\x05 \x01(\fR\ttokenHash\x12&\n" +
-	"\x0ftoken_expiry_ms\x18\x06 \x01(\x03R\rtokenExpiryMs\"\x9c\x02\n" +
+	"\x0ftoken_expiry_ms\x18\x06 \x01(\x03R\rtokenExpiryMs\"\xc7\x02\n" +
 	"\rExternalLogin\x12#\n" +
 	"\rgrants_policy\x18\x01 \x01(\bR\fgrantsPolicy\x121\n" +
 	"\x05roles\x18\x02 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\x122\n" +
 	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\x12?\n" +
 	"\bprovider\x18\xab\x01 \x01(\v2\".hydrastore.fsm.v1.ProviderSessionR\bprovider\x12\x18\n" +
 	"\aauth_ms\x18\xac\x01 \x01(\x03R\x06authMs\x12$\n" +
-	"\rshares_tokens\x18\xad\x01 \x01(\bR\fsharesTokens\"b\n" +
+	"\rshares_tokens\x18\xad\x01 \x01(\bR\fsharesTokens\x12)\n" +
+	"\x03pin\x18\xaf\x01 \x01(\v2\x16.hydrastore.fsm.v1.PinR\x03pin\"7\n" +
+	"\x03Pin\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\"b\n" +
 	"\x0fProviderSession\x12\x16\n" +
 	"\x06tokens\x18\x01 \x01(\fR\x06tokens\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12 \n" +
@@ -10514,11 +10604,12 @@ const file_fsm_proto_rawDesc = "" +
 	"\aRefusal\x12\x14\n" +
 	"\x10REFUSAL_PROVIDER\x10\x00\x12\x17\n" +
 	"\x13REFUSAL_NOT_ALLOWED\x10\x01\x12\x13\n" +
-	"\x0fREFUSAL_RENAMED\x10\x02\"S\n" +
+	"\x0fREFUSAL_RENAMED\x10\x02\"w\n" +
 	"\x06Claims\x12\x14\n" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x1b\n" +
-	"\texpiry_ms\x18\x03 \x01(\x03R\bexpiryMs\"\xc5\x01\n" +
+	"\texpiry_ms\x18\x03 \x01(\x03R\bexpiryMs\x12\"\n" +
+	"\fdisplay_name\x18\xaf\x01 \x01(\tR\vdisplayName\"\xc5\x01\n" +
 	"\fTouchSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x121\n" +
@@ -10911,7 +11002,7 @@ const file_fsm_proto_rawDesc = "" +
 	"lastNumber\x12>\n" +
 	"\vpreferences\x18\x03 \x03(\v2\x1c.hydrastore.fsm.v1.AttributeR\vpreferences\x12:\n" +
 	"\aaccount\x18\x04 \x01(\v2 .hydrastore.fsm.v1.StoredAccountR\aaccount\x12G\n" +
-	"\x0esecond_factors\x18\x05 \x01(\v2 .hydrastore.fsm.v1.SecondFactorsR\rsecondFactors\"\xa3\x03\n" +
+	"\x0esecond_factors\x18\x05 \x01(\v2 .hydrastore.fsm.v1.SecondFactorsR\rsecondFactors\"\xce\x03\n" +
 	"\rStoredAccount\x12#\n" +
 	"\rpassword_hash\x18\x01 \x01(\tR\fpasswordHash\x12!\n" +
 	"\fmd5_verifier\x18\x02 \x01(\fR\vmd5Verifier\x12\x1b\n" +
@@ -10925,7 +11016,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\vapplication\x18\t \x01(\v2$.hydrastore.fsm.v1.StoredApplicationR\vapplication\x12\x15\n" +
 	"\x05email\x18\xaa\x01 \x01(\tR\x05email\x12\x17\n" +
 	"\x06groups\x18\xab\x01 \x03(\tR\x06groups\x12\x15\n" +
-	"\x05sites\x18\xc8\x01 \x03(\tR\x05sites\"\xd0\x01\n" +
+	"\x05sites\x18\xc8\x01 \x03(\tR\x05sites\x12)\n" +
+	"\x03pin\x18\xaf\x01 \x01(\v2\x16.hydrastore.fsm.v1.PinR\x03pin\"\xd0\x01\n" +
 	"\x11StoredApplication\x12B\n" +
 	"\bsettings\x18\x01 \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\bsettings\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12\x1d\n" +
@@ -11179,7 +11271,7 @@ const file_fsm_proto_rawDesc = "" +
 	"successors\x18( \x03(\v2\x1c.hydrastore.fsm.v1.SuccessorR\n" +
 	"successors\x12\x13\n" +
 	"\x04more\x18\x82\x01 \x01(\bR\x04moreB\t\n" +
-	"\apayload\"\xd5\t\n" +
+	"\apayload\"\xf9\t\n" +
 	"\fSessionState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x10\n" +
@@ -11220,7 +11312,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x05email\x18\xaa\x01 \x01(\tR\x05email\x12\x17\n" +
 	"\x06groups\x18\xab\x01 \x03(\tR\x06groups\x12)\n" +
 	"\x10groups_expiry_ms\x18\xac\x01 \x01(\x03R\x0egroupsExpiryMs\x12$\n" +
-	"\rsecond_factor\x18\xba\x01 \x01(\bR\fsecondFactor\x12\x1b\n" +
+	"\rsecond_factor\x18\xba\x01 \x01(\bR\fsecondFactor\x12\"\n" +
+	"\fdisplay_name\x18\xaf\x01 \x01(\tR\vdisplayName\x12\x1b\n" +
 	"\baudience\x18\xc8\x01 \x01(\tR\baudience*\x84\x01\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\r\n" +
@@ -11284,7 +11377,7 @@ func file_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 105)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_fsm_proto_goTypes = []any{
 	(Role)(0),                      // 0: hydrastore.fsm.v1.Role
 	(AttributesWriter)(0),          // 1: hydrastore.fsm.v1.AttributesWriter
@@ -11313,153 +11406,154 @@ var file_fsm_proto_goTypes = []any{
 	(*RedeemSiteCode)(nil),         // 24: hydrastore.fsm.v1.RedeemSiteCode
 	(*RevokeIdentity)(nil),         // 25: hydrastore.fsm.v1.RevokeIdentity
 	(*ExternalLogin)(nil),          // 26: hydrastore.fsm.v1.ExternalLogin
-	(*ProviderSession)(nil),        // 27: hydrastore.fsm.v1.ProviderSession
-	(*RevalidateSession)(nil),      // 28: hydrastore.fsm.v1.RevalidateSession
-	(*Claims)(nil),                 // 29: hydrastore.fsm.v1.Claims
-	(*TouchSession)(nil),           // 30: hydrastore.fsm.v1.TouchSession
-	(*TouchBatch)(nil),             // 31: hydrastore.fsm.v1.TouchBatch
-	(*Touch)(nil),                  // 32: hydrastore.fsm.v1.Touch
-	(*TimestampUpdate)(nil),        // 33: hydrastore.fsm.v1.TimestampUpdate
-	(*TimestampChange)(nil),        // 34: hydrastore.fsm.v1.TimestampChange
-	(*AttributeChange)(nil),        // 35: hydrastore.fsm.v1.AttributeChange
-	(*PatchAttributes)(nil),        // 36: hydrastore.fsm.v1.PatchAttributes
-	(*AlterSession)(nil),           // 37: hydrastore.fsm.v1.AlterSession
-	(*PatchPreferences)(nil),       // 38: hydrastore.fsm.v1.PatchPreferences
-	(*RotateSession)(nil),          // 39: hydrastore.fsm.v1.RotateSession
-	(*Reauthentication)(nil),       // 40: hydrastore.fsm.v1.Reauthentication
-	(*RevokeSession)(nil),          // 41: hydrastore.fsm.v1.RevokeSession
-	(*RevokeSessions)(nil),         // 42: hydrastore.fsm.v1.RevokeSessions
-	(*RevokeUserSessions)(nil),     // 43: hydrastore.fsm.v1.RevokeUserSessions
-	(*BindDevice)(nil),             // 44: hydrastore.fsm.v1.BindDevice
-	(*RotateByDevice)(nil),         // 45: hydrastore.fsm.v1.RotateByDevice
-	(*RoleList)(nil),               // 46: hydrastore.fsm.v1.RoleList
-	(*NameList)(nil),               // 47: hydrastore.fsm.v1.NameList
-	(*PutUser)(nil),                // 48: hydrastore.fsm.v1.PutUser
-	(*UpgradePassword)(nil),        // 49: hydrastore.fsm.v1.UpgradePassword
-	(*SecondFactors)(nil),          // 50: hydrastore.fsm.v1.SecondFactors
-	(*Passkey)(nil),                // 51: hydrastore.fsm.v1.Passkey
-	(*PutSecondFactors)(nil),       // 52: hydrastore.fsm.v1.PutSecondFactors
-	(*DeleteUser)(nil),             // 53: hydrastore.fsm.v1.DeleteUser
-	(*PutPolicy)(nil),              // 54: hydrastore.fsm.v1.PutPolicy
-	(*PutLimits)(nil),              // 55: hydrastore.fsm.v1.PutLimits
-	(*DeletePolicy)(nil),           // 56: hydrastore.fsm.v1.DeletePolicy
-	(*AttemptLimit)(nil),           // 57: hydrastore.fsm.v1.AttemptLimit
-	(*TakeAttempt)(nil),            // 58: hydrastore.fsm.v1.TakeAttempt
-	(*Attempt)(nil),                // 59: hydrastore.fsm.v1.Attempt
-	(*RefundAttempt)(nil),          // 60: hydrastore.fsm.v1.RefundAttempt
-	(*ResetAttempts)(nil),          // 61: hydrastore.fsm.v1.ResetAttempts
-	(*PutSealKey)(nil),             // 62: hydrastore.fsm.v1.PutSealKey
-	(*HoldSealKeys)(nil),           // 63: hydrastore.fsm.v1.HoldSealKeys
-	(*QuerySealKeys)(nil),          // 64: hydrastore.fsm.v1.QuerySealKeys
-	(*ReplySealKeys)(nil),          // 65: hydrastore.fsm.v1.ReplySealKeys
-	(*SealedChange)(nil),           // 66: hydrastore.fsm.v1.SealedChange
-	(*ReplaceSealed)(nil),          // 67: hydrastore.fsm.v1.ReplaceSealed
-	(*PutChallengeSecret)(nil),     // 68: hydrastore.fsm.v1.PutChallengeSecret
-	(*UseChallenge)(nil),           // 69: hydrastore.fsm.v1.UseChallenge
-	(*HoldLease)(nil),              // 70: hydrastore.fsm.v1.HoldLease
-	(*BeginImport)(nil),            // 71: hydrastore.fsm.v1.BeginImport
-	(*ImportRevisions)(nil),        // 72: hydrastore.fsm.v1.ImportRevisions
-	(*ImportUsers)(nil),            // 73: hydrastore.fsm.v1.ImportUsers
-	(*ImportSessions)(nil),         // 74: hydrastore.fsm.v1.ImportSessions
-	(*FinishImport)(nil),           // 75: hydrastore.fsm.v1.FinishImport
-	(*CloseCluster)(nil),           // 76: hydrastore.fsm.v1.CloseCluster
-	(*LeaveCluster)(nil),           // 77: hydrastore.fsm.v1.LeaveCluster
-	(*OpenCluster)(nil),            // 78: hydrastore.fsm.v1.OpenCluster
-	(*StoredPolicy)(nil),           // 79: hydrastore.fsm.v1.StoredPolicy
-	(*StoredRevisions)(nil),        // 80: hydrastore.fsm.v1.StoredRevisions
-	(*StoredLifetime)(nil),         // 81: hydrastore.fsm.v1.StoredLifetime
-	(*StoredSealKey)(nil),          // 82: hydrastore.fsm.v1.StoredSealKey
-	(*StoredLimits)(nil),           // 83: hydrastore.fsm.v1.StoredLimits
-	(*StoredUser)(nil),             // 84: hydrastore.fsm.v1.StoredUser
-	(*StoredAccount)(nil),          // 85: hydrastore.fsm.v1.StoredAccount
-	(*StoredApplication)(nil),      // 86: hydrastore.fsm.v1.StoredApplication
-	(*StoredSession)(nil),          // 87: hydrastore.fsm.v1.StoredSession
-	(*StoredDevice)(nil),           // 88: hydrastore.fsm.v1.StoredDevice
-	(*StoredValue)(nil),            // 89: hydrastore.fsm.v1.StoredValue
-	(*RetiredKey)(nil),             // 90: hydrastore.fsm.v1.RetiredKey
-	(*StoredKey)(nil),              // 91: hydrastore.fsm.v1.StoredKey
-	(*Tombstone)(nil),              // 92: hydrastore.fsm.v1.Tombstone
-	(*ImportKeys)(nil),             // 93: hydrastore.fsm.v1.ImportKeys
-	(*ApplicationSettings)(nil),    // 94: hydrastore.fsm.v1.ApplicationSettings
-	(*PutApplication)(nil),         // 95: hydrastore.fsm.v1.PutApplication
-	(*DeclareKeys)(nil),            // 96: hydrastore.fsm.v1.DeclareKeys
-	(*DeleteApplication)(nil),      // 97: hydrastore.fsm.v1.DeleteApplication
-	(*Transact)(nil),               // 98: hydrastore.fsm.v1.Transact
-	(*Transaction)(nil),            // 99: hydrastore.fsm.v1.Transaction
-	(*Operation)(nil),              // 100: hydrastore.fsm.v1.Operation
-	(*OwnerHint)(nil),              // 101: hydrastore.fsm.v1.OwnerHint
-	(*Classify)(nil),               // 102: hydrastore.fsm.v1.Classify
-	(*Watch)(nil),                  // 103: hydrastore.fsm.v1.Watch
-	(*Incident)(nil),               // 104: hydrastore.fsm.v1.Incident
-	(*TransactResult)(nil),         // 105: hydrastore.fsm.v1.TransactResult
-	(*Outcome)(nil),                // 106: hydrastore.fsm.v1.Outcome
-	(*KeyName)(nil),                // 107: hydrastore.fsm.v1.KeyName
-	(*LoadedSession)(nil),          // 108: hydrastore.fsm.v1.LoadedSession
-	(*Reply)(nil),                  // 109: hydrastore.fsm.v1.Reply
-	(*SetFormatLevel)(nil),         // 110: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),                   // 111: hydrastore.fsm.v1.NoOp
-	(*ReportBackup)(nil),           // 112: hydrastore.fsm.v1.ReportBackup
-	(*LoginFailed)(nil),            // 113: hydrastore.fsm.v1.LoginFailed
-	(*Rejection)(nil),              // 114: hydrastore.fsm.v1.Rejection
-	(*Successor)(nil),              // 115: hydrastore.fsm.v1.Successor
-	(*Result)(nil),                 // 116: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),           // 117: hydrastore.fsm.v1.SessionState
+	(*Pin)(nil),                    // 27: hydrastore.fsm.v1.Pin
+	(*ProviderSession)(nil),        // 28: hydrastore.fsm.v1.ProviderSession
+	(*RevalidateSession)(nil),      // 29: hydrastore.fsm.v1.RevalidateSession
+	(*Claims)(nil),                 // 30: hydrastore.fsm.v1.Claims
+	(*TouchSession)(nil),           // 31: hydrastore.fsm.v1.TouchSession
+	(*TouchBatch)(nil),             // 32: hydrastore.fsm.v1.TouchBatch
+	(*Touch)(nil),                  // 33: hydrastore.fsm.v1.Touch
+	(*TimestampUpdate)(nil),        // 34: hydrastore.fsm.v1.TimestampUpdate
+	(*TimestampChange)(nil),        // 35: hydrastore.fsm.v1.TimestampChange
+	(*AttributeChange)(nil),        // 36: hydrastore.fsm.v1.AttributeChange
+	(*PatchAttributes)(nil),        // 37: hydrastore.fsm.v1.PatchAttributes
+	(*AlterSession)(nil),           // 38: hydrastore.fsm.v1.AlterSession
+	(*PatchPreferences)(nil),       // 39: hydrastore.fsm.v1.PatchPreferences
+	(*RotateSession)(nil),          // 40: hydrastore.fsm.v1.RotateSession
+	(*Reauthentication)(nil),       // 41: hydrastore.fsm.v1.Reauthentication
+	(*RevokeSession)(nil),          // 42: hydrastore.fsm.v1.RevokeSession
+	(*RevokeSessions)(nil),         // 43: hydrastore.fsm.v1.RevokeSessions
+	(*RevokeUserSessions)(nil),     // 44: hydrastore.fsm.v1.RevokeUserSessions
+	(*BindDevice)(nil),             // 45: hydrastore.fsm.v1.BindDevice
+	(*RotateByDevice)(nil),         // 46: hydrastore.fsm.v1.RotateByDevice
+	(*RoleList)(nil),               // 47: hydrastore.fsm.v1.RoleList
+	(*NameList)(nil),               // 48: hydrastore.fsm.v1.NameList
+	(*PutUser)(nil),                // 49: hydrastore.fsm.v1.PutUser
+	(*UpgradePassword)(nil),        // 50: hydrastore.fsm.v1.UpgradePassword
+	(*SecondFactors)(nil),          // 51: hydrastore.fsm.v1.SecondFactors
+	(*Passkey)(nil),                // 52: hydrastore.fsm.v1.Passkey
+	(*PutSecondFactors)(nil),       // 53: hydrastore.fsm.v1.PutSecondFactors
+	(*DeleteUser)(nil),             // 54: hydrastore.fsm.v1.DeleteUser
+	(*PutPolicy)(nil),              // 55: hydrastore.fsm.v1.PutPolicy
+	(*PutLimits)(nil),              // 56: hydrastore.fsm.v1.PutLimits
+	(*DeletePolicy)(nil),           // 57: hydrastore.fsm.v1.DeletePolicy
+	(*AttemptLimit)(nil),           // 58: hydrastore.fsm.v1.AttemptLimit
+	(*TakeAttempt)(nil),            // 59: hydrastore.fsm.v1.TakeAttempt
+	(*Attempt)(nil),                // 60: hydrastore.fsm.v1.Attempt
+	(*RefundAttempt)(nil),          // 61: hydrastore.fsm.v1.RefundAttempt
+	(*ResetAttempts)(nil),          // 62: hydrastore.fsm.v1.ResetAttempts
+	(*PutSealKey)(nil),             // 63: hydrastore.fsm.v1.PutSealKey
+	(*HoldSealKeys)(nil),           // 64: hydrastore.fsm.v1.HoldSealKeys
+	(*QuerySealKeys)(nil),          // 65: hydrastore.fsm.v1.QuerySealKeys
+	(*ReplySealKeys)(nil),          // 66: hydrastore.fsm.v1.ReplySealKeys
+	(*SealedChange)(nil),           // 67: hydrastore.fsm.v1.SealedChange
+	(*ReplaceSealed)(nil),          // 68: hydrastore.fsm.v1.ReplaceSealed
+	(*PutChallengeSecret)(nil),     // 69: hydrastore.fsm.v1.PutChallengeSecret
+	(*UseChallenge)(nil),           // 70: hydrastore.fsm.v1.UseChallenge
+	(*HoldLease)(nil),              // 71: hydrastore.fsm.v1.HoldLease
+	(*BeginImport)(nil),            // 72: hydrastore.fsm.v1.BeginImport
+	(*ImportRevisions)(nil),        // 73: hydrastore.fsm.v1.ImportRevisions
+	(*ImportUsers)(nil),            // 74: hydrastore.fsm.v1.ImportUsers
+	(*ImportSessions)(nil),         // 75: hydrastore.fsm.v1.ImportSessions
+	(*FinishImport)(nil),           // 76: hydrastore.fsm.v1.FinishImport
+	(*CloseCluster)(nil),           // 77: hydrastore.fsm.v1.CloseCluster
+	(*LeaveCluster)(nil),           // 78: hydrastore.fsm.v1.LeaveCluster
+	(*OpenCluster)(nil),            // 79: hydrastore.fsm.v1.OpenCluster
+	(*StoredPolicy)(nil),           // 80: hydrastore.fsm.v1.StoredPolicy
+	(*StoredRevisions)(nil),        // 81: hydrastore.fsm.v1.StoredRevisions
+	(*StoredLifetime)(nil),         // 82: hydrastore.fsm.v1.StoredLifetime
+	(*StoredSealKey)(nil),          // 83: hydrastore.fsm.v1.StoredSealKey
+	(*StoredLimits)(nil),           // 84: hydrastore.fsm.v1.StoredLimits
+	(*StoredUser)(nil),             // 85: hydrastore.fsm.v1.StoredUser
+	(*StoredAccount)(nil),          // 86: hydrastore.fsm.v1.StoredAccount
+	(*StoredApplication)(nil),      // 87: hydrastore.fsm.v1.StoredApplication
+	(*StoredSession)(nil),          // 88: hydrastore.fsm.v1.StoredSession
+	(*StoredDevice)(nil),           // 89: hydrastore.fsm.v1.StoredDevice
+	(*StoredValue)(nil),            // 90: hydrastore.fsm.v1.StoredValue
+	(*RetiredKey)(nil),             // 91: hydrastore.fsm.v1.RetiredKey
+	(*StoredKey)(nil),              // 92: hydrastore.fsm.v1.StoredKey
+	(*Tombstone)(nil),              // 93: hydrastore.fsm.v1.Tombstone
+	(*ImportKeys)(nil),             // 94: hydrastore.fsm.v1.ImportKeys
+	(*ApplicationSettings)(nil),    // 95: hydrastore.fsm.v1.ApplicationSettings
+	(*PutApplication)(nil),         // 96: hydrastore.fsm.v1.PutApplication
+	(*DeclareKeys)(nil),            // 97: hydrastore.fsm.v1.DeclareKeys
+	(*DeleteApplication)(nil),      // 98: hydrastore.fsm.v1.DeleteApplication
+	(*Transact)(nil),               // 99: hydrastore.fsm.v1.Transact
+	(*Transaction)(nil),            // 100: hydrastore.fsm.v1.Transaction
+	(*Operation)(nil),              // 101: hydrastore.fsm.v1.Operation
+	(*OwnerHint)(nil),              // 102: hydrastore.fsm.v1.OwnerHint
+	(*Classify)(nil),               // 103: hydrastore.fsm.v1.Classify
+	(*Watch)(nil),                  // 104: hydrastore.fsm.v1.Watch
+	(*Incident)(nil),               // 105: hydrastore.fsm.v1.Incident
+	(*TransactResult)(nil),         // 106: hydrastore.fsm.v1.TransactResult
+	(*Outcome)(nil),                // 107: hydrastore.fsm.v1.Outcome
+	(*KeyName)(nil),                // 108: hydrastore.fsm.v1.KeyName
+	(*LoadedSession)(nil),          // 109: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),                  // 110: hydrastore.fsm.v1.Reply
+	(*SetFormatLevel)(nil),         // 111: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                   // 112: hydrastore.fsm.v1.NoOp
+	(*ReportBackup)(nil),           // 113: hydrastore.fsm.v1.ReportBackup
+	(*LoginFailed)(nil),            // 114: hydrastore.fsm.v1.LoginFailed
+	(*Rejection)(nil),              // 115: hydrastore.fsm.v1.Rejection
+	(*Successor)(nil),              // 116: hydrastore.fsm.v1.Successor
+	(*Result)(nil),                 // 117: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),           // 118: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
 	14,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
 	15,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
 	22,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
-	30,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
-	36,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
-	41,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
-	42,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
-	43,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
-	48,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
-	53,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
-	54,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	56,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	110, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	111, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
-	31,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
-	55,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
-	39,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
-	49,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
-	58,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
-	60,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
-	61,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
-	62,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
-	63,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	67,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
-	64,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
-	65,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
-	113, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	112, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
-	68,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	69,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
-	37,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
-	38,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
-	52,  // 32: hydrastore.fsm.v1.Command.put_second_factors:type_name -> hydrastore.fsm.v1.PutSecondFactors
-	71,  // 33: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
-	73,  // 34: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
-	74,  // 35: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
-	75,  // 36: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
-	76,  // 37: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
-	78,  // 38: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
-	72,  // 39: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
-	77,  // 40: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
-	95,  // 41: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
-	97,  // 42: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
-	96,  // 43: hydrastore.fsm.v1.Command.declare_keys:type_name -> hydrastore.fsm.v1.DeclareKeys
-	98,  // 44: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
-	93,  // 45: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
-	102, // 46: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
+	31,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
+	37,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
+	42,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
+	43,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
+	44,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
+	49,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
+	54,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
+	55,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	57,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
+	111, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	112, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	32,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
+	56,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
+	40,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
+	50,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
+	59,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
+	61,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
+	62,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
+	63,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
+	64,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	68,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
+	65,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
+	66,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
+	114, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	113, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
+	69,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	70,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
+	38,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
+	39,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
+	53,  // 32: hydrastore.fsm.v1.Command.put_second_factors:type_name -> hydrastore.fsm.v1.PutSecondFactors
+	72,  // 33: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
+	74,  // 34: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
+	75,  // 35: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
+	76,  // 36: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
+	77,  // 37: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
+	79,  // 38: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
+	73,  // 39: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
+	78,  // 40: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
+	96,  // 41: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
+	98,  // 42: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
+	97,  // 43: hydrastore.fsm.v1.Command.declare_keys:type_name -> hydrastore.fsm.v1.DeclareKeys
+	99,  // 44: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
+	94,  // 45: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	103, // 46: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
 	23,  // 47: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
 	25,  // 48: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
 	24,  // 49: hydrastore.fsm.v1.Command.redeem_site_code:type_name -> hydrastore.fsm.v1.RedeemSiteCode
-	28,  // 50: hydrastore.fsm.v1.Command.revalidate_session:type_name -> hydrastore.fsm.v1.RevalidateSession
-	44,  // 51: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	45,  // 52: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	70,  // 53: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	29,  // 50: hydrastore.fsm.v1.Command.revalidate_session:type_name -> hydrastore.fsm.v1.RevalidateSession
+	45,  // 51: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	46,  // 52: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	71,  // 53: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
 	16,  // 54: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
 	17,  // 55: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
 	0,   // 56: hydrastore.fsm.v1.Caller.any_of:type_name -> hydrastore.fsm.v1.Role
@@ -11470,122 +11564,124 @@ var file_fsm_proto_depIdxs = []int32{
 	3,   // 61: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
 	26,  // 62: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
 	20,  // 63: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	59,  // 64: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	60,  // 64: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
 	18,  // 65: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
 	0,   // 66: hydrastore.fsm.v1.DelegateSession.roles:type_name -> hydrastore.fsm.v1.Role
 	18,  // 67: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
-	46,  // 68: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	29,  // 69: hydrastore.fsm.v1.ExternalLogin.claims:type_name -> hydrastore.fsm.v1.Claims
-	27,  // 70: hydrastore.fsm.v1.ExternalLogin.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	27,  // 71: hydrastore.fsm.v1.RevalidateSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	29,  // 72: hydrastore.fsm.v1.RevalidateSession.claims:type_name -> hydrastore.fsm.v1.Claims
-	46,  // 73: hydrastore.fsm.v1.RevalidateSession.roles:type_name -> hydrastore.fsm.v1.RoleList
-	8,   // 74: hydrastore.fsm.v1.RevalidateSession.refusal:type_name -> hydrastore.fsm.v1.RevalidateSession.Refusal
-	18,  // 75: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	32,  // 76: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
-	33,  // 77: hydrastore.fsm.v1.Touch.timestamps:type_name -> hydrastore.fsm.v1.TimestampUpdate
-	34,  // 78: hydrastore.fsm.v1.TimestampUpdate.changes:type_name -> hydrastore.fsm.v1.TimestampChange
-	35,  // 79: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	18,  // 80: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 81: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	35,  // 82: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	35,  // 83: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	18,  // 84: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	40,  // 85: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	46,  // 86: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	29,  // 87: hydrastore.fsm.v1.Reauthentication.claims:type_name -> hydrastore.fsm.v1.Claims
-	18,  // 88: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 89: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 90: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 91: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	9,   // 92: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	46,  // 93: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	47,  // 94: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	18,  // 95: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	47,  // 96: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
-	47,  // 97: hydrastore.fsm.v1.PutUser.sites:type_name -> hydrastore.fsm.v1.NameList
-	51,  // 98: hydrastore.fsm.v1.SecondFactors.passkeys:type_name -> hydrastore.fsm.v1.Passkey
-	50,  // 99: hydrastore.fsm.v1.PutSecondFactors.factors:type_name -> hydrastore.fsm.v1.SecondFactors
-	10,  // 100: hydrastore.fsm.v1.PutSecondFactors.reason:type_name -> hydrastore.fsm.v1.PutSecondFactors.Reason
-	18,  // 101: hydrastore.fsm.v1.PutSecondFactors.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 102: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	11,  // 103: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 104: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	18,  // 105: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	2,   // 106: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 107: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 108: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 109: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 110: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	18,  // 111: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 112: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	57,  // 113: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	57,  // 114: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	57,  // 115: hydrastore.fsm.v1.TakeAttempt.per_account:type_name -> hydrastore.fsm.v1.AttemptLimit
-	59,  // 116: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	18,  // 117: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
-	82,  // 118: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	66,  // 119: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	79,  // 120: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
-	82,  // 121: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	83,  // 122: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
-	80,  // 123: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
-	84,  // 124: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
-	87,  // 125: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
-	54,  // 126: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	81,  // 127: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
-	5,   // 128: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	20,  // 129: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	85,  // 130: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
-	50,  // 131: hydrastore.fsm.v1.StoredUser.second_factors:type_name -> hydrastore.fsm.v1.SecondFactors
-	0,   // 132: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	86,  // 133: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
-	94,  // 134: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	0,   // 135: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 136: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
-	20,  // 137: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	90,  // 138: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
-	89,  // 139: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
-	88,  // 140: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
-	29,  // 141: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
-	27,  // 142: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	91,  // 143: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	92,  // 144: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
-	94,  // 145: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	22,  // 146: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	18,  // 147: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 148: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
-	18,  // 149: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 150: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 151: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
-	99,  // 152: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	104, // 153: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	100, // 154: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	103, // 155: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	101, // 156: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	106, // 157: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	109, // 158: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	108, // 159: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	107, // 160: hydrastore.fsm.v1.Outcome.unparsed:type_name -> hydrastore.fsm.v1.KeyName
-	109, // 161: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	18,  // 162: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	12,  // 163: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 164: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	114, // 165: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	117, // 166: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	59,  // 167: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	105, // 168: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	115, // 169: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 170: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	20,  // 171: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 172: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 173: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 174: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	175, // [175:175] is the sub-list for method output_type
-	175, // [175:175] is the sub-list for method input_type
-	175, // [175:175] is the sub-list for extension type_name
-	175, // [175:175] is the sub-list for extension extendee
-	0,   // [0:175] is the sub-list for field type_name
+	47,  // 68: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	30,  // 69: hydrastore.fsm.v1.ExternalLogin.claims:type_name -> hydrastore.fsm.v1.Claims
+	28,  // 70: hydrastore.fsm.v1.ExternalLogin.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	27,  // 71: hydrastore.fsm.v1.ExternalLogin.pin:type_name -> hydrastore.fsm.v1.Pin
+	28,  // 72: hydrastore.fsm.v1.RevalidateSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	30,  // 73: hydrastore.fsm.v1.RevalidateSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	47,  // 74: hydrastore.fsm.v1.RevalidateSession.roles:type_name -> hydrastore.fsm.v1.RoleList
+	8,   // 75: hydrastore.fsm.v1.RevalidateSession.refusal:type_name -> hydrastore.fsm.v1.RevalidateSession.Refusal
+	18,  // 76: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	33,  // 77: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
+	34,  // 78: hydrastore.fsm.v1.Touch.timestamps:type_name -> hydrastore.fsm.v1.TimestampUpdate
+	35,  // 79: hydrastore.fsm.v1.TimestampUpdate.changes:type_name -> hydrastore.fsm.v1.TimestampChange
+	36,  // 80: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	18,  // 81: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 82: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	36,  // 83: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	36,  // 84: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	18,  // 85: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	41,  // 86: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	47,  // 87: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	30,  // 88: hydrastore.fsm.v1.Reauthentication.claims:type_name -> hydrastore.fsm.v1.Claims
+	18,  // 89: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 90: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 91: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 92: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	9,   // 93: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	47,  // 94: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	48,  // 95: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	18,  // 96: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	48,  // 97: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
+	48,  // 98: hydrastore.fsm.v1.PutUser.sites:type_name -> hydrastore.fsm.v1.NameList
+	52,  // 99: hydrastore.fsm.v1.SecondFactors.passkeys:type_name -> hydrastore.fsm.v1.Passkey
+	51,  // 100: hydrastore.fsm.v1.PutSecondFactors.factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	10,  // 101: hydrastore.fsm.v1.PutSecondFactors.reason:type_name -> hydrastore.fsm.v1.PutSecondFactors.Reason
+	18,  // 102: hydrastore.fsm.v1.PutSecondFactors.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 103: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	11,  // 104: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 105: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	18,  // 106: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	2,   // 107: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 108: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 109: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 110: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 111: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	18,  // 112: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 113: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	58,  // 114: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	58,  // 115: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	58,  // 116: hydrastore.fsm.v1.TakeAttempt.per_account:type_name -> hydrastore.fsm.v1.AttemptLimit
+	60,  // 117: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	18,  // 118: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
+	83,  // 119: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	67,  // 120: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	80,  // 121: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
+	83,  // 122: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	84,  // 123: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
+	81,  // 124: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
+	85,  // 125: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
+	88,  // 126: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
+	55,  // 127: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	82,  // 128: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
+	5,   // 129: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	20,  // 130: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	86,  // 131: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
+	51,  // 132: hydrastore.fsm.v1.StoredUser.second_factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	0,   // 133: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	87,  // 134: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
+	27,  // 135: hydrastore.fsm.v1.StoredAccount.pin:type_name -> hydrastore.fsm.v1.Pin
+	95,  // 136: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	0,   // 137: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 138: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
+	20,  // 139: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	91,  // 140: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
+	90,  // 141: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
+	89,  // 142: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
+	30,  // 143: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	28,  // 144: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	92,  // 145: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	93,  // 146: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	95,  // 147: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	22,  // 148: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	18,  // 149: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 150: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
+	18,  // 151: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 152: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 153: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
+	100, // 154: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	105, // 155: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	101, // 156: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	104, // 157: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	102, // 158: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	107, // 159: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	110, // 160: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	109, // 161: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	108, // 162: hydrastore.fsm.v1.Outcome.unparsed:type_name -> hydrastore.fsm.v1.KeyName
+	110, // 163: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	18,  // 164: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	12,  // 165: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 166: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	115, // 167: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	118, // 168: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	60,  // 169: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	106, // 170: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	116, // 171: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 172: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	20,  // 173: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 174: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 175: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 176: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	177, // [177:177] is the sub-list for method output_type
+	177, // [177:177] is the sub-list for method input_type
+	177, // [177:177] is the sub-list for extension type_name
+	177, // [177:177] is the sub-list for extension extendee
+	0,   // [0:177] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -11652,17 +11748,17 @@ func file_fsm_proto_init() {
 	}
 	file_fsm_proto_msgTypes[9].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[10].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[23].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[24].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[35].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[39].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[25].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[36].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[40].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[41].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[42].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[43].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[57].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[74].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[103].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[44].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[58].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[75].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[104].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
@@ -11677,7 +11773,7 @@ func file_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
 			NumEnums:      13,
-			NumMessages:   105,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -10,11 +10,12 @@ import (
 // NormalizeLogin validates l and returns it in canonical form.
 func NormalizeLogin(l session.Login, limits AttributeLimits) (session.Login, error) {
 	var err error
-	switch {
-	case l.Provider != nil:
+	if l.Provider != nil {
 		if err := validateProviderLogin(l); err != nil {
 			return l, err
 		}
+	}
+	switch {
 	case l.Anonymous && (l.User != "" || !l.Trusted || l.Permanent):
 		return l, session.Invalid("anonymous", "requires a non-permanent session without user and password")
 	case !l.Anonymous:

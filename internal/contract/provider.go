@@ -3,11 +3,9 @@ package contract
 import (
 	"crypto/sha256"
 	"net/netip"
-	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,14 +21,20 @@ const (
 	MaxLogoutTokenLifetime = time.Hour
 )
 
-// IsProviderUser reports whether name is valid for a user of an identity provider: the provider's name, RealmSeparator
-// and the user's name there, such as "corp/ann". No account that can log in has such a name.
-func IsProviderUser(name string) bool {
-	provider, id, _ := strings.Cut(name, username.RealmSeparator)
-	if provider == "" || id == "" || len(name) > session.MaxUserNameBytes {
-		return false
-	}
-	return isTrimmedLine(id) && !username.IsAnonymousOwner(name)
+// FieldPin is the Field of the errors that reject a provider's user because of a session.Pin. Only an admin can resolve
+// them.
+const FieldPin = "pin"
+
+// ErrNameOfOtherUser rejects the first login of a subject whose name is in use.
+func ErrNameOfOtherUser() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: FieldPin,
+		Message: "another user already has this name; an admin can rename or delete that user"}
+}
+
+// ErrSubjectHasOtherName rejects the login of a subject that is pinned to another name.
+func ErrSubjectHasOtherName() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: FieldPin,
+		Message: "this account had another name at its first login; an admin can rename the user"}
 }
 
 // ProviderSession is a session that its identity provider must confirm from time to time.
@@ -85,8 +89,8 @@ type RejectedLogin struct {
 // validateProviderLogin validates a login with a Provider.
 func validateProviderLogin(l session.Login) error {
 	switch {
-	case !IsProviderUser(l.User) || l.Identity == nil:
-		return session.Invalid("user", "a login through an identity provider needs one of its users")
+	case l.Identity == nil:
+		return session.Invalid("user", "a login through an identity provider needs an identity")
 	case l.Trusted || l.Anonymous || l.Permanent:
 		return session.Invalid("user", "a login through an identity provider cannot be trusted, anonymous or permanent")
 	case len(l.Provider.Tokens) > MaxProviderTokensBytes:

@@ -15,6 +15,8 @@ const (
 	MaxGroupsBytes = 2048
 	// MaxEmailBytes bounds an e-mail address (RFC 5321, section 4.5.3.1.3).
 	MaxEmailBytes = 254
+	// MaxDisplayNameBytes bounds a user's full name.
+	MaxDisplayNameBytes = 256
 	// GroupSeparator separates the names in a list of groups. No name contains it.
 	GroupSeparator = ","
 )
@@ -69,6 +71,14 @@ func ValidateEmail(address string) error {
 		return session.TooLarge("email", "an e-mail address has at most %d bytes", MaxEmailBytes)
 	case at < 1 || at == len(address)-1 || !isTrimmedLine(address) || strings.Contains(address, " "):
 		return session.Invalid("email", "an e-mail address such as ann@example.org is needed")
+	}
+	return nil
+}
+
+// ValidateDisplayName checks that name is empty or one line of printable text.
+func ValidateDisplayName(name string) error {
+	if len(name) > MaxDisplayNameBytes || !isTrimmedLine(name) {
+		return session.Invalid("display_name", "must be one line of at most %d bytes", MaxDisplayNameBytes)
 	}
 	return nil
 }

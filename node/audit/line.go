@@ -160,7 +160,7 @@ func diffFields(out map[string]fieldChange, a, b reflect.Value, first bool) {
 		name := a.Type().Field(i).Name
 		from, to := toAPIFieldValue(a.Field(i)), toAPIFieldValue(b.Field(i))
 		switch {
-		case isFieldOmittedFromDiff(name):
+		case isFieldOmittedFromDiff(name), name == "Pin" && b.Field(i).IsZero():
 		case first:
 			out[apiFieldName(name, a.Field(i))] = fieldChange{To: to}
 		case !reflect.DeepEqual(from, to):
@@ -181,6 +181,8 @@ func isFieldOmittedFromDiff(name string) bool {
 // toAPIFieldValue returns a field's value as the API shows it, with durations in seconds.
 func toAPIFieldValue(v reflect.Value) any {
 	switch value := v.Interface().(type) {
+	case session.Pin:
+		return map[string]string{"issuer": value.Issuer, "subject": value.Subject}
 	case time.Duration:
 		if value < 0 {
 			return -1 // "default", in every unit

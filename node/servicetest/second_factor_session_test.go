@@ -102,7 +102,7 @@ func TestSecondFactor_OfIdentityProvider(t *testing.T) {
 	f, forbidden := newFactorFixture(t, s), &session.Error{Code: session.CodeForbidden}
 	logIn := func(reported bool) (session.IssuedSession, error) {
 		return s.Login(t.Context(), f.from, session.Login{
-			User: "corp/ada", Identity: &session.ProviderIdentity{Issuer: "https://id.example.com", Subject: "1"},
+			User: "corp.ada", Identity: &session.ProviderIdentity{Issuer: "https://id.example.com", Subject: "1"},
 			Provider: &session.ProviderLogin{
 				ProviderGrant: session.ProviderGrant{ValidFor: time.Hour}, RevalidateIn: time.Hour, SecondFactor: reported,
 			},

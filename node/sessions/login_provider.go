@@ -17,6 +17,7 @@ func (s *LoginService) providerLogin(l *session.Login) *fsmpb.ExternalLogin {
 			Tokens: p.Tokens, DueMs: now + p.RevalidateIn.Milliseconds(), Unconfirmed: p.Unconfirmed,
 		},
 		AuthMs: max(1, now-max(0, p.AuthAge.Milliseconds())), SharesTokens: p.SharesTokens,
+		Pin: &fsmpb.Pin{Issuer: l.Identity.Issuer, Subject: l.Identity.Subject},
 	}
 }
 
@@ -37,7 +38,9 @@ func (s *LoginService) ReportRejectedLogin(l contract.RejectedLogin) {
 }
 
 func providerClaims(g *session.ProviderGrant, nowMS int64) *fsmpb.Claims {
-	return &fsmpb.Claims{Email: g.Email, Groups: g.Groups, ExpiryMs: nowMS + g.ValidFor.Milliseconds()}
+	return &fsmpb.Claims{
+		Email: g.Email, Groups: g.Groups, DisplayName: g.DisplayName, ExpiryMs: nowMS + g.ValidFor.Milliseconds(),
+	}
 }
 
 func encodeIdentityHash(h contract.ProviderIdentityHash) []byte {

@@ -29,7 +29,7 @@ func (rs *responder) checkResult(r fsm.SessionRecord, m session.ResponseMeta) se
 		r.Info.Groups = nil
 	}
 	return session.CheckResult{
-		Session: toSession(rs.core, r, now), UserInfo: r.Info, GroupsExpired: expired,
+		Session: toSession(rs.core, r, now), UserInfo: r.Info, DisplayName: r.DisplayName, GroupsExpired: expired,
 		At: rs.core.WallTime(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: rs.attributesOf(r),
 		ResponseMeta: m,
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,10 @@ func userTable(items []session.User, nodes ...string) *table {
 			"sites"},
 		footer: nodeLocalSessionsNotice("these are the session counts", nodes...),
 	}
+	hasPins := slices.ContainsFunc(items, func(u session.User) bool { return u.Pin != session.Pin{} })
+	if hasPins {
+		t.header = append(t.header, "issuer", "subject")
+	}
 	for _, u := range items {
 		state, password := "enabled", "none"
 		if u.Disabled {
@@ -24,7 +29,7 @@ func userTable(items []session.User, nodes ...string) *table {
 		if u.MD5Login {
 			password += ", md5"
 		}
-		t.addRow(
+		row := []string{
 			u.Name,
 			formatRoles(u.Roles),
 			strings.Join(u.Policies, ","),
@@ -35,7 +40,11 @@ func userTable(items []session.User, nodes ...string) *table {
 			strings.Join(u.Groups, ","),
 			u.Email,
 			strings.Join(u.Sites, ","),
-		)
+		}
+		if hasPins {
+			row = append(row, u.Pin.Issuer, u.Pin.Subject)
+		}
+		t.addRow(row...)
 	}
 	return t
 }

@@ -39,11 +39,16 @@ func oidcIssuersParser() valueParser[[]idp.Issuer] {
 			if i.Login != nil && slices.ContainsFunc(all, hasSameName) {
 				return nil, fmt.Errorf("number %d: the name %s is there twice", n+1, i.Login.Name)
 			}
+			if hasBareNames(i) && slices.ContainsFunc(all, hasBareNames) {
+				return nil, fmt.Errorf("number %d: bare_names: only one provider can be the source of bare names", n+1)
+			}
 			all = append(all, i)
 		}
 		return all, nil
 	}}
 }
+
+func hasBareNames(i idp.Issuer) bool { return i.Login != nil && i.Login.BareNames }
 
 func parseIssuer(raw any) (i idp.Issuer, _ error) {
 	values, ok := asStringMap(raw)
@@ -73,7 +78,8 @@ func oidcLoginFields(c *idp.LoginConfig) map[string]settingBinding {
 	pairs := groupMappingParser("ROLE", func(group, role string) [2]string { return [2]string{group, role} })
 	return map[string]settingBinding{
 		"name": stringParser().bindTo(&c.Name), "title": stringParser().bindTo(&c.Title),
-		"scopes": stringListParser().bindTo(&c.Scopes), "allowed_groups": stringListParser().bindTo(&c.AllowedGroups),
+		"bare_names": boolParser().bindTo(&c.BareNames),
+		"scopes":     stringListParser().bindTo(&c.Scopes), "allowed_groups": stringListParser().bindTo(&c.AllowedGroups),
 		"user_claim": stringParser().bindTo(&c.UserClaim), "groups_claim": stringParser().bindTo(&c.GroupsClaim),
 		"policy": stringParser().withValidation(contract.ValidatePolicyName).bindTo(&c.Policy),
 		"client_secret_file": bindFileContent(maxPasswordFile, func(content string) error {
@@ -113,7 +119,12 @@ func (l *loader) oidcSettings() []Setting {
 }
 
 // validateOIDC checks that a session survives one failed revalidation, even if it ends after half of oidc.max_outage.
+// It also rejects a second source of bare names: the cluster does not know a directory's users before they log in.
 func (l *loader) validateOIDC() {
+	if len(l.config.Directories) > 0 && slices.ContainsFunc(l.config.OIDC.Issuers, hasBareNames) {
+		l.addProblem("oidc.issuers", "bare_names would let a provider's user take the name of a directory's user; "+
+			"remove it, or the directory")
+	}
 	if c := l.config.OIDC; c.MaxOutage < 4*c.RevalidationInterval {
 		l.addProblem("oidc.max_outage", "%v must be at least four times oidc.revalidation_interval (%v)", c.MaxOutage,
 			c.RevalidationInterval)

@@ -38,6 +38,7 @@ func TestLoad_OIDCLogin(t *testing.T) {
 		"at least 16 bytes":            issuers("name: corp, client_secret_file: " + short),
 		"is not a role":                issuers(corp + ", group_roles: [ops=boss]"),
 		"the name corp is there twice": issuers(corp, corp),
+		"only one provider":            issuers(corp+", bare_names: true", "bare_names: true, name: b, client_secret_file: "+file),
 		"at least four times":          append(issuers(corp), "HYDRASTORE_OIDC_MAX_OUTAGE=19m"),
 	} {
 		if _, err := load(t, "", environ, nil); err == nil || !strings.Contains(err.Error(), want) {

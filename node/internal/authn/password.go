@@ -162,7 +162,8 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 	}
 	user, _ := Account(pw.fsm, c.User)
 	verdict, err := pw.chain.Authenticate(ctx, c.User, user.PasswordHash, c.Password)
-	wrong := session.CodeOf(err) == session.CodeUnauthenticated
+	isOfProvider := err == nil && user.Pin != session.Pin{} // a directory has another user of this name
+	wrong := session.CodeOf(err) == session.CodeUnauthenticated || isOfProvider
 	switch {
 	case wrong, err == nil && user.Disabled:
 		pw.failures.report(user.Name, c.Address, pw.failureReason(user, wrong))
