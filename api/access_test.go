@@ -142,6 +142,7 @@ func accessRules() map[string]accessRule {
 		"GET /.hydrastore/forbidden":  {cookie: anySiteKey, admitted: bodyHas("You are logged in")},
 		"POST /.hydrastore/forbidden": {cookie: anySiteKey, admitted: bodyHas("You are logged in")},
 		"POST /.hydrastore/logout":    {cookie: anySiteKey, admitted: keyEnded},
+		"GET /.hydrastore/user":       {cookie: anySiteKey},
 		"GET /.hydrastore/devices":    {cookie: "site"},
 		"POST /.hydrastore/devices":   {cookie: "site", body: "others"},
 

@@ -41,6 +41,8 @@ type Config struct {
 	ForbiddenPage string
 	// AllowsSite reports whether forward auth may admit requests to a site; the others get 403. Default: all sites.
 	AllowsSite func(session.Audience) bool
+	// SiteKeys makes forward auth accept site keys, and ask programs for them. Default false.
+	SiteKeys bool
 	// DevicePrefix is the path prefix of the endpoints at which browsers bind sessions to devices. It ends in a slash.
 	// Default: device.DefaultPrefix.
 	DevicePrefix string

@@ -102,7 +102,7 @@ func (rt *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 		call.Audience = session.SiteAudience(httpx.SiteHost(r))
 	}
 	response, err := route.Serve(r.Context(), &protocol.Request{
-		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
+		Origin: httpx.RequestOrigin(r), Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
 		ID:   c.Response().Header().Get(httpx.HeaderRequestID),
 		Call: call, Cookie: rt.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
 		SetupError: rt.server.setupError(r), Redis: rt.rest.RedisEndpoint(r),
@@ -147,6 +147,9 @@ func (rt *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r 
 	header := c.Response().Header()
 	for name, values := range r.Header {
 		header[http.CanonicalHeaderKey(name)] = values
+	}
+	if route.perSite && r.Cookie != nil && !r.Cookie.Key.IsZero() {
+		rt.server.cookies.ExpireCookiesOfOtherUser(header, c.Request(), r.Cookie.User)
 	}
 	switch {
 	case r.Cookie == nil:

@@ -305,14 +305,24 @@ paths:
           headers:
             Remote-User:
               description: |
-                The user name in percent-encoded UTF-8. ASCII letters, digits and `-_.~$&+:=@` are not encoded. A user
-                of an identity provider is `PROVIDER/NAME`; no other name contains a slash.
+                The user name in percent-encoded UTF-8. ASCII letters, digits and `-_.~$&+:=@` are not encoded.
               schema: {type: string}
             Remote-Groups:
               description: The user's groups, each encoded like `Remote-User`, separated by commas; possibly empty.
               schema: {type: string}
             Remote-Email:
-              description: The user's e-mail address, encoded like `Remote-User`; possibly empty.
+              description: The user's e-mail address in UTF-8; possibly empty.
+              schema: {type: string}
+            Remote-Name:
+              description: The user's full name in UTF-8, from an identity provider; possibly empty.
+              schema: {type: string}
+            Authorization:
+              description: |
+                The request's header, unless it holds a key of Hydrastore. Present only with `Cookie`. The proxy sends
+                it to the site instead of the original header.
+              schema: {type: string}
+            Hydrastore-Remove-Authorization:
+              description: "`1` if `Authorization` was withheld, for proxies that cannot replace a header by none."
               schema: {type: string}
             Cookie:
               description: |
@@ -329,7 +339,7 @@ paths:
             The user is not logged in, the authentication is older than `max_auth_age`, or the groups from a directory
             have expired.
           headers:
-            WWW-Authenticate: {description: "`Bearer`.", schema: {type: string}}
+            WWW-Authenticate: {description: "`Basic` for a program that can use a site key, or `Bearer`.", schema: {type: string}}
             Location: {description: "The login page, if `redirect=true` would redirect to it.", schema: {type: string}}
         "403":
           description: The session lacks the required group, role or policy.
@@ -2247,7 +2257,7 @@ components:
             with the field `code`.
     Method:
       type: string
-      enum: [delegation, directory, oidc, password, service]
+      enum: [delegation, directory, oidc, password, service, site_key]
       description: |
         `password`: the account's password was verified. `directory`: a directory verified the password. `oidc`: the
         user logged in through an identity provider, and `auth_time` is the one that it reported. `service`: a
@@ -2305,8 +2315,8 @@ components:
         audience:
           type: string
           description: |
-            Where the key is valid: `site:HOST`, `console`, `redis`, `faircom`, `netx` or `livejournal`. Absent for a
-            key of this API.
+            Where the key is valid: `site:HOST`, `key:HOST` (a site key), `console`, `redis`, `faircom`, `netx` or
+            `livejournal`. Absent for a key of this API.
     CheckedSession:
       allOf:
         - $ref: "#/components/schemas/Session"

@@ -45,7 +45,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{
 		Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage,
-		ForbiddenPage: c.ForbiddenPage, AllowsSite: c.AllowsSite,
+		ForbiddenPage: c.ForbiddenPage, AllowsSite: c.AllowsSite, SiteKeys: c.SiteKeys,
 	}
 	h.rest = &rest.Handler{
 		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,

@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -190,6 +192,7 @@ func TestForwardAuth_Proxies(t *testing.T) {
 				wantCookiesFiltered(t, l, cookie)
 				wantOtherSiteRejected(t, l, "__Host-session="+otherSite)
 				wantApplicationTraffic(t, l, cookie)
+				wantSiteKey(t, l, cookie)
 				if p.rewrite == nil {
 					wantExampleRules(t, l, cookie)
 					wantGroupRule(t, l, cookie)
@@ -219,6 +222,34 @@ func TestForwardAuth_Proxies(t *testing.T) {
 			})
 		}
 	})
+}
+
+var siteKeyPattern = regexp.MustCompile(`hs_[\w-]+`)
+
+// wantSiteKey checks that a program is asked for a site key, and that the site gets the user but never a key.
+func wantSiteKey(t *testing.T, l *httpConn, cookie string) {
+	t.Helper()
+	asked := mustReceive(t, rawRequest(t, l, "PROPFIND /"))
+	if got := asked.header.Get("WWW-Authenticate"); !strings.HasPrefix(got, "Basic ") {
+		t.Errorf("a program got %d and the challenge %q", asked.status, got)
+	}
+	page, err := l.expect(http.StatusOK, request{
+		method: http.MethodPost, path: "/.hydrastore/devices", body: url.Values{"label": {"git"}},
+		headers: map[string]string{"Sec-Fetch-Site": "same-origin", "Cookie": cookie},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	credentials := "a:" + siteKeyPattern.FindString(string(page.text))
+	basic := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(credentials))
+	_, sessionKey, _ := strings.Cut(cookie, "=")
+	for _, headers := range [][]string{{basic}, {basic, "Cookie: " + cookie}, {"Authorization: Bearer " + sessionKey}} {
+		a := mustReceive(t, rawRequest(t, l, "GET /?headers", append(headers, "Remote-Name: forged")...))
+		if seen := string(a.text); !strings.Contains(seen, "Remote-User: %C5%82ukasz\r\n") ||
+			strings.Contains(seen, "Authorization") || strings.Contains(seen, "forged") {
+			t.Errorf("got %d, and the site saw:\n%s", a.status, seen)
+		}
+	}
 }
 
 // wantOtherSiteRejected checks that no host name lets the cookie of other.example through.

@@ -259,7 +259,7 @@ func (s *state) changeUser(slot userSlot, c userChange, exceptID []byte) {
 	u.version = s.nextVersion()
 	s.users.adjustCounts(slot, 1)
 	if revokeAll || revokeOthers {
-		s.markUserSessionsRevoked(slot, false, exempt)
+		s.revokeLoginsAndSiteKeys(slot, exempt)
 	}
 	if revokeAll || (revokeOthers && c.revokePermanent) {
 		s.markUserSessionsRevoked(slot, true, exempt)

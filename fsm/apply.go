@@ -229,6 +229,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.importKeys(k.ImportKeys)
 	case *fsmpb.Command_DelegateSession:
 		return s.delegateSession(k.DelegateSession, r)
+	case *fsmpb.Command_CreateSiteKey:
+		return s.createSiteKey(k.CreateSiteKey, r)
 	case *fsmpb.Command_RedeemSiteCode:
 		return s.redeemSiteCode(k.RedeemSiteCode, r)
 	case *fsmpb.Command_RevokeIdentity:

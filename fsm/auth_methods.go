@@ -7,6 +7,7 @@ const (
 	methodDirectory
 	methodDelegation // a delegated session; excludes all other methods
 	methodOIDC       // a login through an identity provider; excludes all other methods
+	methodSiteKey    // a site key; excludes all other methods
 
 	// These are no methods, but are stored with them.
 	withSecondFactor = 1 << 6 // see SessionRecord.SecondFactor

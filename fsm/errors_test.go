@@ -61,6 +61,7 @@ func malformedCommands() []malformedCommand {
 		{&fsmpb.RotateSession{KeyHash: key, SuccessorHash: bytesOf(keyOf(2)), SealedSuccessor: short}, "sealed_successor"},
 		{&fsmpb.RevalidateSession{Id: short}, "id"},
 		{&fsmpb.DelegateSession{KeyHash: key, NewKeyHash: short, Id: bytesOf(idOf(2)), Label: "script"}, "new_key_hash"},
+		{&fsmpb.CreateSiteKey{KeyHash: short}, "key_hash"},
 		{&fsmpb.RedeemSiteCode{CodeHash: short, KeyHash: key}, "code_hash"},
 		{&fsmpb.BindDevice{KeyHash: key, SuccessorHash: short}, "successor_hash"},
 		{&fsmpb.RotateByDevice{Id: id, KeyHash: short}, "key_hash"},

@@ -17,7 +17,9 @@ import (
 
 // commandEvents lists the events that each kind of command may emit. A kind without events has its reason here.
 var commandEvents = map[string][]fsm.EventKind{
-	"create_session":       {fsm.EventLogin, fsm.EventUserCreated, fsm.EventLoginRepeated, fsm.EventLoginFailed, fsm.EventSessionEnded},
+	"create_session": {
+		fsm.EventLogin, fsm.EventUserCreated, fsm.EventLoginRepeated, fsm.EventLoginFailed, fsm.EventSessionEnded,
+	},
 	"rotate_session":       {fsm.EventKeyRotated, fsm.EventReauthenticated},
 	"touch_session":        nil, // a use does not change the session; the request log covers it
 	"patch_attributes":     nil, // application data is not audited
@@ -72,6 +74,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"classify":           {fsm.EventApplicationChanged},
 	"import_keys":        nil, // plain keys are not sessions
 	"delegate_session":   {fsm.EventLogin},
+	"create_site_key":    {fsm.EventLogin},
 	"redeem_site_code":   {fsm.EventSessionEnded}, // of the site's earlier session; the login was reported with the code
 	"revoke_identity":    {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},
 	"revalidate_session": {fsm.EventSessionEnded}, // a confirmation happens every few minutes

@@ -410,6 +410,8 @@ func goldenSteps() []goldenStep {
 			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, Timestamps: &fsmpb.TimestampUpdate{
 				Field: []byte("at"), Digest: bytesOf(hashOf(5)), Changes: timestampUpdate("at 2", 3, "1").Changes,
 			}})},
+		{"create_session_for_site_key", create(providerLoginAtSite(175, "corp.bob"))},
+		{"create_site_key", createSiteKey(175, 176)},
 		{"create_session_provider", create(providerLogin(170, "corp.ann"))},
 		{"revalidate_session", revalidate(&fsmpb.RevalidateSession{
 			Id: bytesOf(idOf(170)), DueMs: start + 300_000, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}},

@@ -217,6 +217,9 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sess
 	if rec.isFromProvider() && c.External.SharesTokens {
 		s.shareTokensOfLogin(slot, c.External.Provider)
 	}
+	if c.External != nil {
+		s.confirmSiteKeys(l.user, l.relations.claims)
+	}
 	s.activity.CountLogin()
 	s.retainSealKeys(l.attributes)
 	if l.idempotency != nil {

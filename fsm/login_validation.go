@@ -42,6 +42,7 @@ func (l *loginRequest) parse(c *fsmpb.CreateSession) *session.Error {
 
 // validateLogin checks the lengths of a login's fields, and their combinations.
 func validateLogin(c *fsmpb.CreateSession) *session.Error {
+	_, isForSiteKey := session.Audience(c.Audience).KeySite()
 	err := cmp.Or(
 		check.KeyHash("key_hash", c.KeyHash),
 		check.SessionID("id", c.Id),
@@ -54,6 +55,7 @@ func validateLogin(c *fsmpb.CreateSession) *session.Error {
 		check.That("trusted", !c.Trusted || (c.UserVersion == 0 && c.External == nil), "excludes user_version and external"),
 		check.That("trusted", !c.Trusted || !c.SecondFactor, "excludes second_factor"),
 		check.That("external.pin", c.External.GetPin() == nil || c.External.Provider != nil, "requires provider"),
+		check.That("audience", !isForSiteKey, "is that of a site key"),
 		check.That("writes_local", !c.WritesLocal || c.AttributesLocal, "requires attributes_local"),
 		check.OptionalLen("replaces", c.Replaces, len(session.KeyHash{})),
 		check.OptionalLen("carried_digest", c.CarriedDigest, sha256.Size),

@@ -48,6 +48,7 @@ func (s *state) revokeIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 	if sid != (contract.ProviderIdentityHash{}) {
 		hash = sid
 	}
+	s.suspendSiteKeys(s.users.bySubject[subject]) // also if the user has no session
 	count, more := s.revokeByProviderIdentity(hash)
 	for _, name := range c.RealmUsers {
 		count += s.revokeAppUser(name)
@@ -85,6 +86,9 @@ func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (co
 		if !s.isActive(slot) {
 			s.removeEndedSession(slot)
 			continue
+		}
+		if r := s.sessions.at(slot); r.isFromProvider() { // the token may name only the provider's session
+			s.suspendSiteKeys(r.user)
 		}
 		before := s.sessions.n
 		s.removeSession(slot, CauseProvider)

@@ -42,7 +42,7 @@ func parseRelations(m relationsMessage) (x sessionRelations, err *session.Error)
 		checkIdentityHash("sid_hash", m.GetSidHash()),
 		check.That("sid_hash", len(m.GetSidHash()) == 0 || len(m.GetSubjectHash()) > 0, "requires subject_hash"),
 		invalidValue("label", contract.ValidateLabel(x.label)),
-		check.That("audience", x.audience == "" || isValidBrowserAudience(x.audience), "is neither a site nor the console"),
+		check.That("audience", x.audience == "" || isValidStoredAudience(x.audience), "is neither a site nor the console"),
 	)
 }
 
@@ -57,9 +57,10 @@ func identityHash(b []byte) (h contract.ProviderIdentityHash) {
 	return h
 }
 
-func isValidBrowserAudience(a session.Audience) bool {
+func isValidStoredAudience(a session.Audience) bool {
 	host, _ := a.Site()
-	return a == session.AudienceConsole || contract.ValidateSiteHost(host) == nil
+	keyHost, _ := a.KeySite()
+	return a == session.AudienceConsole || contract.ValidateSiteHost(cmp.Or(host, keyHost)) == nil
 }
 
 // encode serializes x. It returns nil if the session has no relations.
@@ -100,7 +101,7 @@ func (ss *sessionTable) relationsOf(r *sessionRec) sessionRelations {
 	return decodeRelations(ss.arena.Get(ss.optionalFieldsOf(r).relations))
 }
 
-// indexRelations indexes a stored session by its parent and provider identity.
+// indexRelations indexes a stored session by its parent and provider identity, or as a site key.
 func (ss *sessionTable) indexRelations(slot sessionSlot) {
 	rec := ss.at(slot)
 	x := ss.relationsOf(rec)
@@ -111,6 +112,7 @@ func (ss *sessionTable) indexRelations(slot sessionSlot) {
 		}
 		ss.delegated[parent] = append(ss.delegated[parent], slot)
 	}
+	ss.indexSiteKey(slot)
 	ss.scheduleRevalidation(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {
@@ -138,6 +140,7 @@ func (s *state) unindexRelations(slot sessionSlot) {
 		}
 	}
 	x := s.sessions.relationsOf(rec)
+	s.sessions.unindexSiteKey(slot)
 	s.sessions.releaseProviderSession(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {

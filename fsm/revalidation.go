@@ -92,6 +92,13 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession, r *fsmpb.Result) *
 		table.SetCount(r, 0)
 		return nil
 	}
+	user := s.sessions.at(slot).user
+	switch {
+	case c.Provider == nil:
+		s.suspendSiteKeys(user)
+	case c.Claims != nil:
+		s.confirmSiteKeys(user, claims)
+	}
 	slots := []sessionSlot{slot}
 	if c.SharesTokens {
 		slots = append(slots, s.otherSessionsOfSubject(slot)...)

@@ -113,7 +113,12 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		return nil
 	}
 	exempt := s.exemptSessionSeq(user, c.ExceptId)
-	revokedCount := s.markUserSessionsRevoked(user, c.Permanent, exempt)
+	var revokedCount uint64
+	if c.Permanent {
+		revokedCount = s.markUserSessionsRevoked(user, true, exempt)
+	} else {
+		revokedCount = s.revokeLoginsAndSiteKeys(user, exempt)
+	}
 	table.SetCount(r, revokedCount)
 	if s.events != nil {
 		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: revokedCount, Permanent: c.Permanent}

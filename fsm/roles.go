@@ -34,6 +34,7 @@ var (
 		{methodOIDC, session.MethodOIDC, fsmpb.Method_METHOD_OIDC},
 		{methodPassword, session.MethodPassword, fsmpb.Method_METHOD_PASSWORD},
 		{methodService, session.MethodService, fsmpb.Method_METHOD_SERVICE},
+		{methodSiteKey, session.MethodSiteKey, fsmpb.Method_METHOD_SITE_KEY},
 	})
 )
 

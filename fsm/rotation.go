@@ -183,6 +183,9 @@ func (s *state) rotateKey(slot sessionSlot, rot *rotationRequest) {
 	if rot.methods&(methodPassword|methodDirectory) != 0 {
 		s.sessions.setClaims(slot, rot.claims)
 	}
+	if rot.methods&methodDirectory != 0 {
+		s.confirmSiteKeys(s.sessions.at(slot).user, rot.claims)
+	}
 	s.sessions.renewKeyExpiry(slot)
 }
 

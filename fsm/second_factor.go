@@ -59,7 +59,7 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 	}
 	s.replaceSecondFactors(slot, c.Factors)
 	if old == nil { // those sessions needed only the password, and could remove the factor
-		s.markUserSessionsRevoked(slot, false, s.exemptSessionSeq(slot, c.ExceptId))
+		s.revokeLoginsAndSiteKeys(slot, s.exemptSessionSeq(slot, c.ExceptId))
 	}
 	if reason != "" {
 		s.events.add(Event{Kind: EventSecondFactorChanged, User: c.User, Reason: reason})

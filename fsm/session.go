@@ -88,6 +88,7 @@ type sessionTable struct {
 	order      mem.SeqIndex[sessionSlot]
 	nodes      ownerNodeTable                // that own sessions
 	delegated  map[sessionSlot][]sessionSlot // delegated sessions by parent slot, in creation order
+	siteKeys   map[userSlot][]sessionSlot    // in creation order
 	identities *btree.BTreeG[providerIdentityIndexEntry]
 	graces     *btree.BTreeG[sessionDueTime]
 	// the sessions from identity providers, by their next revalidation and by the expiry of their claims

@@ -157,12 +157,12 @@ func (n *decodedSession) decodeRights(m *fsmpb.StoredSession) *session.Error {
 	n.rec.roles, n.rec.methods = roles, methods
 	setFlag(&n.rec.methods, confinedToPolicy, m.Confined)
 	setFlag(&n.rec.methods, withSecondFactor, m.SecondFactor)
-	isExclusive := methods&(methodDelegation|methodOIDC) != 0
+	isExclusive := methods&(methodDelegation|methodOIDC|methodSiteKey) != 0
 	return cmp.Or(
 		rolesErr,
 		check.That("roles", roles != 0, "are missing"),
 		check.That("methods", known && methods != 0, "are missing or unknown"),
-		check.That("methods", !isExclusive || bits.OnesCount8(methods) == 1, "combine delegation or oidc with another"),
+		check.That("methods", !isExclusive || bits.OnesCount8(methods) == 1, "combine an exclusive one with another"),
 		check.That("methods", !m.Confined || methods&methodService != 0, "lack service, but the session is confined"),
 	)
 }
@@ -249,6 +249,7 @@ func (n *decodedSession) decodeRelations(m *fsmpb.StoredSession) *session.Error 
 	relations, relationsErr := parseRelations(m)
 	claims, claimsErr := parseClaims(m.Claims)
 	hasProvider := m.Provider != nil
+	_, isForSiteKey := relations.audience.KeySite()
 	err := cmp.Or(
 		check.OptionalSessionID("parent", m.Parent),
 		claimsErr,
@@ -257,6 +258,8 @@ func (n *decodedSession) decodeRelations(m *fsmpb.StoredSession) *session.Error 
 		checkProviderSession(m.Provider),
 		check.That("provider", !hasProvider || m.Claims != nil, "requires claims"),
 		check.That("provider", !hasProvider || !m.Permanent, "is set for a permanent session"),
+		check.That("audience", isForSiteKey == n.rec.isSiteKey(), "must be a site key's exactly with that method"),
+		check.That("permanent", !isForSiteKey || m.Permanent, "is not set for a site key"),
 		relationsErr,
 	)
 	if err != nil {

@@ -62,9 +62,8 @@ type userTable struct {
 	recs           mem.Pool[userSlot, userRec]
 	links          mem.Array[userSlot, userLinks]
 	byName         mem.Table[userSlot]
-	bySubject      map[contract.ProviderIdentityHash]userSlot // the users with a pin
-	accounts       *btree.BTreeG[accountIndexKey]             // sorted by name
-	enrolled       *btree.BTreeG[accountIndexKey]             // users with second factors, with or without an account; sorted by name
+	accounts       *btree.BTreeG[accountIndexKey] // sorted by name
+	enrolled       *btree.BTreeG[accountIndexKey] // users with second factors, with or without an account; sorted by name
 	admins         int
 	enabledAdmins  int // admins that are not disabled
 	withoutAccount int
@@ -73,6 +72,8 @@ type userTable struct {
 	pinned userSlot // the user logging in, kept even if its last session is removed
 
 	orphans *btree.BTreeG[orphanUser]
+
+	bySubject map[contract.ProviderIdentityHash]userSlot // the users with a pin
 
 	applications map[userSlot]*appdb.Application // by the slots of their accounts
 

@@ -63,7 +63,8 @@ func (us *userTable) setAccountInfo(u *userRec, info encodedUserInfo) {
 // them. groupsExpiryMS is when the groups of the claims expire; 0 = there are none.
 func (s *state) effectiveUserInfo(r *sessionRec, claims sessionClaims) (info session.UserInfo, groupsExpiryMS int64) {
 	info = claims.info.decode()
-	if len(info.Groups) > 0 && claims.dueMS == 0 { // a session from an identity provider ends with its claims
+	hasExpiringGroups := len(info.Groups) > 0 && claims.dueMS == 0 // a provider's session ends with its claims
+	if hasExpiringGroups || r.isSiteKey() {
 		groupsExpiryMS = claims.expiryMS
 	}
 	account := s.users.accountInfo(s.users.at(r.user)).decode()

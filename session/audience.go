@@ -5,7 +5,7 @@ import "strings"
 // Audience names where a session's key is valid. Anywhere else the key is treated as unknown (docs/adr/0106).
 type Audience string
 
-// The audiences other than those of SiteAudience. That of a protocol equals the protocol's name.
+// The audiences other than those of a site. That of a protocol equals the protocol's name.
 const (
 	AudienceAPI         Audience = "" // the REST API, as a bearer token
 	AudienceConsole     Audience = "console"
@@ -15,7 +15,10 @@ const (
 	AudienceLiveJournal Audience = "livejournal"
 )
 
-const siteAudiencePrefix = "site:"
+const (
+	siteAudiencePrefix    = "site:"
+	siteKeyAudiencePrefix = "key:"
+)
 
 // SiteAudience returns the audience of a protected site: forward auth, the pages and the session cookie at one host.
 // host is in lower case and has no port, because browsers do not separate cookies by port (RFC 6265, section 8.5).
@@ -24,6 +27,17 @@ func SiteAudience(host string) Audience { return Audience(siteAudiencePrefix + h
 // Site returns the host of a SiteAudience, and false for any other audience.
 func (a Audience) Site() (host string, isSite bool) {
 	if host, isSite = strings.CutPrefix(string(a), siteAudiencePrefix); !isSite {
+		return "", false
+	}
+	return host, true
+}
+
+// SiteKeyAudience returns the audience of the site keys for a host. Only forward auth accepts them.
+func SiteKeyAudience(host string) Audience { return Audience(siteKeyAudiencePrefix + host) }
+
+// KeySite returns the host of a SiteKeyAudience, and false for any other audience.
+func (a Audience) KeySite() (host string, isSiteKey bool) {
+	if host, isSiteKey = strings.CutPrefix(string(a), siteKeyAudiencePrefix); !isSiteKey {
 		return "", false
 	}
 	return host, true

@@ -67,6 +67,7 @@ type CheckResult struct {
 	UserInfo
 	DisplayName string // the user's full name according to an identity provider; "" = unknown
 	// GroupsExpired reports that the groups from a directory have expired. Groups is empty until the user reauthenticates.
+	// For a site key, it reports that the key is suspended.
 	GroupsExpired bool
 	// Rotate reports that the client should rotate its key: the session's roles would change, or the presented key has
 	// already been replaced.

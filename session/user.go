@@ -27,6 +27,8 @@ const (
 	MethodOIDC       Method = "oidc" // a login through an OpenID Connect provider
 	MethodPassword   Method = "password"
 	MethodService    Method = "service" // a trusted login by a service
+	// MethodSiteKey marks a key that a logged-in user has created for one site.
+	MethodSiteKey Method = "site_key"
 )
 
 // User is the public part of a user's record: it never holds the password or its hash.

@@ -1257,8 +1257,8 @@ type Session struct {
 	Application       string `json:"application,omitempty,omitzero"`
 	AttributesVersion uint64 `json:"attributes_version"`
 
-	// Audience Where the key is valid: `site:HOST`, `console`, `redis`, `faircom`, `netx` or `livejournal`. Absent for a
-	// key of this API.
+	// Audience Where the key is valid: `site:HOST`, `key:HOST` (a site key), `console`, `redis`, `faircom`, `netx` or
+	// `livejournal`. Absent for a key of this API.
 	Audience string `json:"audience,omitempty,omitzero"`
 
 	// AuthTime When the user last authenticated.

@@ -63,7 +63,10 @@ func (c *console) loadChildSessions(ctx context.Context, req *adminRequest, view
 
 // describeAudience says where the key of a session is valid.
 func describeAudience(s session.Session) string {
+	keySite, isSiteKey := s.Audience.KeySite()
 	switch site, isSite := s.Audience.Site(); {
+	case isSiteKey:
+		return "the site " + keySite + ", by Basic authentication"
 	case s.Application != "":
 		return "the application " + s.Application
 	case isSite:
@@ -86,6 +89,8 @@ func describeMethod(m session.Method) string {
 		return "OpenID Connect"
 	case session.MethodService:
 		return "trusted login by a service"
+	case session.MethodSiteKey:
+		return "site key, created by the user"
 	case session.MethodPassword:
 	}
 	return string(m)

@@ -25,13 +25,14 @@ const (
 	// Path is the route. It accepts every method.
 	Path = "/v1/forward-auth"
 
-	// headerFilterCookies is how a proxy requests the site's cookies in the response. Browsers do not let
-	// scripts set Sec- headers (Fetch Standard, "forbidden request-header"), so a page cannot read HttpOnly cookies by it.
+	// headerFilterCookies is how a proxy requests the site's Cookie and Authorization in the response. Browsers do not
+	// let scripts set Sec- headers (Fetch Standard, "forbidden request-header"), so a page cannot read secrets by it.
 	headerFilterCookies = "Sec-Hydrastore-Filter-Cookies"
 
 	headerRemoteUser   = "Remote-User"
 	headerRemoteGroups = "Remote-Groups"
 	headerRemoteEmail  = "Remote-Email"
+	headerRemoteName   = "Remote-Name"
 	headerProblem      = "Hydrastore-Problem"
 )
 
@@ -50,6 +51,7 @@ type Handler struct {
 	ForbiddenPage string
 	// AllowsSite reports whether checks for a site can succeed. nil = for all sites.
 	AllowsSite func(session.Audience) bool
+	SiteKeys   bool // accept site keys, and ask programs for them
 }
 
 // Serve authorizes one request. The caller writes a returned error with WriteError.
@@ -61,13 +63,13 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	if err := validateRequest(c.Request(), p); err != nil {
 		return err
 	}
-	checked, err := h.checkCookieOrBearer(c.Request(), p)
+	checked, err := h.authenticate(c.Request(), p)
 	if err == nil {
-		err = authorize(&checked, p)
+		err = authorize(&checked.CheckResult, p)
 	}
 	if err != nil {
 		if allowsAnonymous(c.Request(), p, session.CodeOf(err)) {
-			return h.allow(c, p, &session.CheckResult{})
+			return h.allow(c, p, &authentication{keyInAuthorization: checked.keyInAuthorization})
 		}
 		if location, wanted := h.redirectURL(c.Request(), p, err, forbiddenPage); wanted {
 			c.Response().Header().Set(echo.HeaderLocation, location) // nginx builds the redirect from a 401 or 403
@@ -75,20 +77,24 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 				return c.NoContent(http.StatusFound)
 			}
 		}
+		if h.SiteKeys && session.CodeOf(err) == session.CodeUnauthenticated {
+			challengeProgram(c)
+		}
 		return err
 	}
 	return h.allow(c, p, &checked)
 }
 
 // allow admits a request. It sets every identity header, even if empty, so that proxies overwrite the client's.
-func (h *Handler) allow(c echo.Context, p apiv1.ForwardAuthParams, checked *session.CheckResult) error {
+func (h *Handler) allow(c echo.Context, p apiv1.ForwardAuthParams, checked *authentication) error {
 	header := c.Response().Header()
-	values := []string{url.PathEscape(checked.User), joinGroups(checked.Groups), url.PathEscape(checked.Email)}
+	values := []string{url.PathEscape(checked.User), joinGroups(checked.Groups), checked.Email, checked.DisplayName}
 	header[headerRemoteUser], header[headerRemoteGroups] = values[:1:1], values[1:2:2]
-	header[headerRemoteEmail] = values[2:]
+	header[headerRemoteEmail], header[headerRemoteName] = values[2:3:3], values[3:]
 	if c.Request().Header.Get(headerFilterCookies) != "" {
 		// set even if empty, so that the proxy replaces the original Cookie header
 		header.Set("Cookie", h.Cookies.HeaderWithoutSessionCookie(c.Request()))
+		passAuthorization(header, c.Request(), checked.keyInAuthorization)
 	}
 	if p.Status == apiv1.N200 {
 		return c.NoContent(http.StatusOK)
@@ -152,29 +158,6 @@ func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
 func uriHasPath(uri, wantPath string) bool {
 	path, _, _ := strings.Cut(uri, "?")
 	return path == wantPath
-}
-
-// checkCookieOrBearer checks the session of a proxied request. The cookie comes first, because Authorization may hold a
-// token of the protected site that has the form of a session key. Cookies need no origin check, because the request
-// changes nothing.
-func (h *Handler) checkCookieOrBearer(r *http.Request, p apiv1.ForwardAuthParams) (session.CheckResult, error) {
-	call := contract.Call{
-		Key: h.Cookies.SessionKey(r), Audience: session.SiteAudience(httpx.SiteHost(r)),
-		MaxAuthAge: time.Duration(p.MaxAuthAge), SecondFactor: p.SecondFactor,
-		Address: h.Addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
-	}
-	if h.AllowsSite != nil && !h.AllowsSite(call.Audience) {
-		return session.CheckResult{}, session.Errorf(session.CodeForbidden, "the site is not in api.pages.sites")
-	}
-	checked, err := h.Service.Check(r.Context(), call)
-	if session.CodeOf(err) != session.CodeUnauthenticated {
-		return checked, err
-	}
-	text, _, _ := httpx.BearerToken(r.Header)
-	if call.Key, _ = session.ParseKey(text); call.Key.IsZero() {
-		return checked, err
-	}
-	return h.Service.Check(r.Context(), call)
 }
 
 // redirectURL returns the redirect target for a browser navigation that requires a login or is forbidden.
@@ -249,7 +232,9 @@ func WriteError(c echo.Context, status int, publicErr *session.Error) error {
 	header := c.Response().Header()
 	switch status {
 	case http.StatusUnauthorized:
-		header.Set(echo.HeaderWWWAuthenticate, httpx.WWWAuthenticateValue(publicErr.Code))
+		if header.Get(echo.HeaderWWWAuthenticate) == "" {
+			header.Set(echo.HeaderWWWAuthenticate, httpx.WWWAuthenticateValue(publicErr.Code))
+		}
 	case http.StatusBadRequest:
 		header.Set(headerProblem,
 			url.PathEscape(httpx.RedactSessionKeys(publicErr.Field))+": "+httpx.RedactSessionKeys(publicErr.Message))

@@ -53,15 +53,27 @@ func isNavigation(r *http.Request) bool {
 	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" {
 		return mode == "navigate"
 	}
+	if isWebDAVQuery(r) || !basicKey(r).IsZero() {
+		return false
+	}
 	accept := r.Header.Get("Accept")
 	return accept == "" || strings.Contains(accept, "text/html")
+}
+
+// isWebDAVQuery reports whether the request is one of those with which CalDAV and CardDAV clients begin.
+func isWebDAVQuery(r *http.Request) bool {
+	method := forwardedMethod(r)
+	return method == "PROPFIND" || method == "REPORT"
+}
+
+func forwardedMethod(r *http.Request) string {
+	return cmp.Or(r.Header.Get("X-Forwarded-Method"), r.Method)
 }
 
 // returnPath returns the page to show after the login, or "" if there is none. A redirect can repeat only GET and HEAD,
 // so other requests return to the page that sent them, if it is on the same site.
 func returnPath(r *http.Request) string {
-	if method := cmp.Or(r.Header.Get("X-Forwarded-Method"), r.Method); method == http.MethodGet ||
-		method == http.MethodHead {
+	if method := forwardedMethod(r); method == http.MethodGet || method == http.MethodHead {
 		return protocol.SafeReturnPath(r.Header.Get("X-Forwarded-Uri"))
 	}
 	form, err := url.Parse(r.Referer())

@@ -29,7 +29,8 @@ type Client struct {
 
 func newClient(p *provider, i Issuer) (*Client, error) {
 	aead, err := newAEAD(i)
-	return &Client{provider: p, id: i.ClientID, login: *i.Login, names: newNamespace(i.Login, p.config.Issuers), aead: aead}, err
+	names := newNamespace(i.Login, p.config.Issuers)
+	return &Client{provider: p, id: i.ClientID, login: *i.Login, names: names, aead: aead}, err
 }
 
 // Name returns LoginConfig.Name.

@@ -1,6 +1,7 @@
 package idp
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -61,7 +62,8 @@ func (c *Client) reportUnavailable(cause error) error {
 
 // Attempt describes a login to start.
 type Attempt struct {
-	CallbackPath   string // of the redirect URI, on the origin of the request
+	Origin         string // of the redirect URI; "" = the request's Origin header
+	CallbackPath   string // of the redirect URI
 	ReturnTo       string // a local path that Finish returns. A long one loses its query, or is dropped
 	Reauthenticate bool   // the user must authenticate even if the provider has a session
 }
@@ -71,10 +73,10 @@ func attemptPurpose(r *protocol.Request, callbackPath string) string {
 	return "attempt " + callbackPath + " " + string(r.Call.Audience)
 }
 
-// Start begins a login for r, a same-origin POST. It adds a cookie to header, and returns the provider's URL that the
+// Start begins a login for r. It adds a cookie to header, and returns the provider's URL that the
 // browser must open. It stores nothing. Errors: CodeInvalid, FieldUnavailable.
 func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (location string, err error) {
-	origin, err := url.Parse(r.Header.Get("Origin"))
+	origin, err := url.Parse(cmp.Or(a.Origin, r.Header.Get("Origin")))
 	site, isSite := r.Call.Audience.Site()
 	if err != nil || !isHTTPSOrLoopback(origin) || (isSite && !strings.EqualFold(origin.Hostname(), site)) {
 		return "", session.Invalid("Origin", "must be this host, with https://")

@@ -43,8 +43,16 @@ func (p *pageHandler) requireLogin(path string, handle accountHandler) formHandl
 
 func (p *pageHandler) passwordView(current session.CheckResult) pageView {
 	v := p.newView(pagePassword)
-	v.User, v.HasPassword = current.User, slices.Contains(current.Methods, session.MethodPassword)
+	v.User, v.HasPassword = current.User, hasLocalPassword(current)
 	return v
+}
+
+func hasLocalPassword(current session.CheckResult) bool {
+	return slices.Contains(current.Methods, session.MethodPassword)
+}
+
+func isFromProvider(current session.CheckResult) bool {
+	return slices.Contains(current.Methods, session.MethodOIDC)
 }
 
 // showPasswordPage handles GET password.

@@ -21,13 +21,21 @@ const maxListed = 200
 func (p *pageHandler) showDevicesPage(
 	ctx context.Context, c contract.Call, current session.CheckResult, query url.Values,
 ) (protocol.Response, error) {
-	v := p.newView(pageDevices)
-	v.User, v.Ended = current.User, query.Has("ended")
-	v.AtLoginHost = c.Audience == p.sites.loginAudience
-	if err := p.loadSessions(ctx, c, current, &v); err != nil {
+	v, err := p.devicesView(ctx, c, current)
+	if err != nil {
 		return protocol.Response{}, err
 	}
+	v.Ended = query.Has("ended")
 	return p.templates.render(http.StatusOK, v), nil
+}
+
+func (p *pageHandler) devicesView(ctx context.Context, c contract.Call, current session.CheckResult) (pageView, error) {
+	v := p.newView(pageDevices)
+	v.User, v.AtLoginHost = current.User, c.Audience == p.sites.loginAudience
+	v.HasPassword, v.NoPassword = hasLocalPassword(current), isFromProvider(current)
+	v.SiteKey = siteKeyView{Offered: p.siteKeys, Choices: p.sites.hosts()}
+	err := p.loadSessions(ctx, c, current, &v)
+	return v, err
 }
 
 // loadSessions adds the sessions of the caller's user to the view.
@@ -73,10 +81,14 @@ func sortDevicesByLastUse(all []deviceRow) {
 	})
 }
 
-// revokeDeviceSessions handles POST devices. It revokes one of the user's sessions, or all but the current one.
-func (p *pageHandler) revokeDeviceSessions(
+// changeDevices handles POST devices. It creates a site key, or revokes one of the user's sessions, or all but the
+// current one.
+func (p *pageHandler) changeDevices(
 	ctx context.Context, c contract.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
+	if form.Has("label") {
+		return p.createSiteKey(ctx, c, current, form)
+	}
 	var err error
 	if form.Has("others") {
 		_, err = p.service.RevokeUserSessions(ctx, c, current.User, session.UserSessionFilter{ExceptCurrent: true})
@@ -97,6 +109,7 @@ type deviceRow struct {
 	ID      string
 	Current bool   // the session viewing the page
 	Program bool   // a permanent or delegated session
+	KeySite string // the host that a site key opens; "" = not a site key
 	Label   string // the label that the user gave the session; "" = none
 	// Browser and System are names such as Firefox and Linux; "" = unknown. Agent names a non-browser client.
 	Browser, System, Agent string
@@ -111,6 +124,7 @@ func newDeviceRow(s session.Session, now time.Time) deviceRow {
 		ID: s.ID.String(), Program: s.Permanent || !s.Parent.IsZero(), Label: s.Label, Application: s.Application,
 		Used: roundDuration(now.Sub(s.LastUsedAt)), usedAt: s.LastUsedAt,
 	}
+	d.KeySite, _ = s.Audience.KeySite()
 	d.Browser, d.System, d.Agent = agent.ParseUserAgent(s.UserAgent)
 	if s.ClientAddress.IsValid() {
 		d.Address = s.ClientAddress.String()

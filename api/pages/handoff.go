@@ -59,11 +59,18 @@ func (p *pageHandler) handoffPathIf(query url.Values, returnTo string, fits func
 	return path
 }
 
+// handoffQuery returns the parameters of a local URL, if that is a hand-off.
+func (p *pageHandler) handoffQuery(address string) (url.Values, bool) {
+	path, rawQuery, _ := strings.Cut(address, "?")
+	query, _ := url.ParseQuery(rawQuery) // issueCode rejects a malformed one
+	return query, path == p.paths.Handoff
+}
+
 // issueCode handles GET handoff at the login host. Any page can make a browser send this request, but the code only
 // ever goes to a registered origin, in that same browser.
 func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
 	h := contract.SiteHandoff{Site: query.Get("site"), Challenge: query.Get("challenge")}
-	origin := p.sites.origins[session.SiteAudience(h.Site)]
+	origin := p.sites.originOf(session.SiteAudience(h.Site))
 	if origin == "" || !p.sites.isLoginHost(r) || len(h.Challenge) != len(contract.SiteChallenge("")) {
 		return protocol.Response{}, errUnknownSite()
 	}

@@ -323,7 +323,7 @@ func TestHandoff_DeviceBinding(t *testing.T) {
 func TestConfig_RejectsInvalidSites(t *testing.T) {
 	t.Parallel()
 	for _, sites := range [][]string{
-		nil, {"wiki.example.com"}, {"http://wiki.example.com"}, {"https://*.example.com"}, {wiki + "/path"},
+		nil, {"wiki.example.com"}, {"http://wiki.example.com"}, {"https://a*.example.com"}, {wiki + "/path"},
 		{"https://user@wiki.example.com"}, {wiki, wiki + ":8443"}, {loginHost},
 	} {
 		if err := (pages.Config{LoginHost: loginHost, Sites: sites}).ValidateSites(); err == nil {

@@ -59,6 +59,7 @@ func newFixtureWith(t *testing.T, c pages.Config, service *nodetest.Server) *fix
 	}
 	config := api.DefaultConfig()
 	config.Logger = slog.New(slog.DiscardHandler)
+	config.SiteKeys = c.SiteKeys
 	config.CookieName, config.Protocols = "sid", []protocol.Protocol{shown}
 	server, err := api.New(config, h.service)
 	if err != nil {

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -33,12 +33,30 @@ func (p *pageHandler) showLogin(ctx context.Context, r *protocol.Request, query 
 	if p.sites.isRegistered(r) && !v.LoggedIn {
 		return p.beginHandoff(r, v.ReturnTo, query.Get("max_auth_age")), nil
 	}
+	// A reauthentication gets a page, too: the provider may return without having made the login recent.
+	if p.loginProvider != nil && !v.LoggedIn && !v.Again {
+		return p.loginProvider.redirectToProvider(r, idp.Attempt{Origin: r.Origin, ReturnTo: v.ReturnTo})
+	}
 	return p.templates.render(http.StatusOK, v), nil
 }
 
-func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form url.Values) (pageView, error) {
+// newLoginView returns the login page, which names the site: that of a hand-off in returnTo, or else the request's.
+func (p *pageHandler) newLoginView(r *protocol.Request, returnTo string) pageView {
 	v := p.newView(pageLogin)
-	v.ReturnTo, v.Again = safeReturnPath(form), form.Has("max_auth_age")
+	v.ReturnTo = returnTo
+	site, _ := r.Call.Audience.Site()
+	if handoff, found := p.handoffQuery(returnTo); found {
+		site = handoff.Get("site")
+	}
+	if contract.ValidateSiteHost(site) == nil && p.sites.allows(session.SiteAudience(site)) {
+		v.Site = site
+	}
+	return v
+}
+
+func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form url.Values) (pageView, error) {
+	v := p.newLoginView(r, safeReturnPath(form))
+	v.Again = form.Has("max_auth_age")
 	v.AtLoginURL = r.Query != ""
 	if err := p.service.Ready(false); err != nil {
 		return v, err // fail before the user types a password
@@ -49,7 +67,7 @@ func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form u
 		v.User = checked.User
 	}
 	if v.Again {
-		v.Providers, v.NoPassword = nil, slices.Contains(checked.Methods, session.MethodOIDC)
+		v.Providers, v.NoPassword = nil, isFromProvider(checked)
 		if v.NoPassword {
 			v.Providers = p.providerButtons(v.User)
 		}
@@ -66,6 +84,9 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 	if form.Has("max_auth_age") {
 		return p.reauthenticate(ctx, r, form)
 	}
+	if p.loginProvider != nil {
+		return protocol.Response{}, session.Errorf(session.CodeForbidden, "this page accepts no password")
+	}
 	given := contract.Credentials{User: form.Get("user"), Password: form.Get("password")}
 	login := session.Login{User: given.User, Password: given.Password, SecondFactor: secondFactorProof(form)}
 	if form.Has("remember") {
@@ -76,8 +97,7 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 	}
 	resp, err := p.createSession(ctx, r, login, form)
 	if err != nil {
-		v := p.newView(pageLogin)
-		v.ReturnTo = safeReturnPath(form)
+		v := p.newLoginView(r, safeReturnPath(form))
 		v.User = given.User
 		v.AtLoginURL = r.Query != ""
 		v.Remember = form.Has("remember")

@@ -28,13 +28,20 @@ type Config struct {
 	Dir string
 	// LoginHost is the origin at which the users of Sites log in, such as https://login.example.com. "" = none.
 	LoginHost string
-	// Sites are the origins that get their sessions from LoginHost.
+	// Sites are the origins that get their sessions from LoginHost. The first label of a host may be "*".
 	Sites []string
 	// OwnLoginSites are the origins that keep their own login page although there is a LoginHost. With a LoginHost, the
 	// pages reject any host that is not listed.
 	OwnLoginSites []string
 	// Providers are the identity providers that the login page offers.
 	Providers []*idp.Client
+	// LoginProvider is the name of the one of Providers to which the login page redirects at once. The page then accepts
+	// no password. "" = the user chooses.
+	LoginProvider string
+	// Organization is shown on the login page; "" = nothing.
+	Organization string
+	// SiteKeys lets users create site keys on the devices page.
+	SiteKeys bool
 	// RememberMe makes the login page offer to keep the cookie: see session.Login.Remember. 0 = it does not.
 	RememberMe time.Duration
 }
@@ -51,6 +58,7 @@ type Service interface {
 	RevokeUserSessions(context.Context, contract.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
 	IssueSiteCode(context.Context, contract.Call, contract.SiteHandoff) (string, error)
 	RedeemSiteCode(ctx context.Context, c contract.Call, code, verifier string) (session.IssuedSession, error)
+	CreateSiteKey(context.Context, contract.Call, contract.NewSiteKey) (session.Key, error)
 	UpdateUser(context.Context, contract.Call, string, session.UserChange) (session.UserResult, error)
 	ListSecondFactors(context.Context, contract.Call) (contract.SecondFactorList, error)
 	BeginEnrollment(context.Context, contract.Call) (*contract.SecondFactorPrompt, error)
@@ -62,24 +70,27 @@ type Service interface {
 
 // pageHandler serves the login, logout and device pages of one node. It is immutable after New.
 type pageHandler struct {
-	service   Service
-	paths     pagePaths
-	templates *templates
-	sites     siteRegistry
-	providers []providerLogin
+	service       Service
+	paths         pagePaths
+	templates     *templates
+	sites         siteRegistry
+	providers     []providerLogin
+	loginProvider *providerLogin // nil = the user chooses
 
-	rememberMe time.Duration
+	organization string
+	siteKeys     bool
+	rememberMe   time.Duration
 }
 
 // pagePaths holds the URL paths of the pages.
-type pagePaths struct{ Login, Logout, Devices, Password, Factors, Forbidden, Handoff, Redeem string }
+type pagePaths struct{ Login, Logout, Devices, Password, Factors, Forbidden, Handoff, Redeem, User string }
 
 func pathsWithPrefix(prefix string) pagePaths {
 	prefix = strings.TrimSuffix(prefix, "/")
 	return pagePaths{
 		Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices", Forbidden: prefix + "/forbidden",
 		Password: prefix + "/password", Factors: prefix + "/second-factors",
-		Handoff: prefix + "/handoff", Redeem: prefix + "/redeem",
+		Handoff: prefix + "/handoff", Redeem: prefix + "/redeem", User: prefix + "/user",
 	}
 }
 
@@ -103,7 +114,10 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 	if err != nil {
 		return protocol.Protocol{}, err
 	}
-	p := &pageHandler{service: service, paths: pathsWithPrefix(c.Prefix), templates: t, rememberMe: c.RememberMe}
+	p := &pageHandler{
+		service: service, paths: pathsWithPrefix(c.Prefix), templates: t,
+		organization: c.Organization, siteKeys: c.SiteKeys, rememberMe: c.RememberMe,
+	}
 	if p.sites, err = newSiteRegistry(c); err != nil {
 		return protocol.Protocol{}, err
 	}
@@ -123,22 +137,29 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		Name: Name, PerSite: true,
 		Operations: []string{
 			pageLogin, pageLogout, pageDevices, pageForbidden, pagePassword, pageHandoff,
-			pageFactors, pagePrompt, pageRecoveryCodes,
+			pageFactors, pagePrompt, pageRecoveryCodes, pageSiteKey, pageUser,
 		},
 		Routes: []protocol.Route{
 			route(p.paths.Login, p.showLogin, p.atRegisteredSite(p.showLogin, p.logIn)),
 			route(p.paths.Logout, p.showLogout, p.logOut),
-			accountRoute(p.paths.Devices, p.showDevicesPage, p.revokeDeviceSessions),
+			accountRoute(p.paths.Devices, p.showDevicesPage, p.changeDevices),
 			accountRoute(p.paths.Password, p.showPasswordPage, p.changePassword),
 			accountRoute(p.paths.Factors, p.showFactorsPage, p.changeFactors),
 			route(p.paths.Handoff, p.issueCode, nil),
 			route(p.paths.Redeem, p.redeemCode, nil),
 			route(p.paths.Forbidden, p.showForbidden, p.showForbidden),
+			{
+				Path: p.paths.User, Methods: []string{http.MethodGet}, Serve: p.rejectUnlistedHost(p.showUser),
+				Fail: userErrorResponse,
+			},
 		},
 	}
 	for _, client := range c.Providers {
 		l := providerLogin{pages: p, client: client, path: strings.TrimSuffix(c.Prefix, "/") + "/oidc/" + client.Name()}
 		p.providers = append(p.providers, l)
+		if client.Name() == c.LoginProvider {
+			p.loginProvider = &l
+		}
 		pages.Routes = append(pages.Routes,
 			route(l.path, p.atRegisteredSite(p.showLogin, l.finish), p.atRegisteredSite(p.showLogin, l.start)))
 	}

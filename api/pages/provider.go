@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
@@ -38,16 +37,19 @@ func (l providerLogin) start(_ context.Context, r *protocol.Request, form url.Va
 	if !form.Has("return_to") {
 		form.Set("return_to", l.pages.refererPath(r))
 	}
-	attempt := idp.Attempt{CallbackPath: l.path, ReturnTo: safeReturnPath(form), Reauthenticate: form.Has("max_auth_age")}
-	if path, query, _ := strings.Cut(attempt.ReturnTo, "?"); path == l.pages.paths.Handoff {
-		handoff, _ := url.ParseQuery(query) // issueCode rejects a malformed one
+	return l.redirectToProvider(r, idp.Attempt{ReturnTo: safeReturnPath(form), Reauthenticate: form.Has("max_auth_age")})
+}
+
+func (l providerLogin) redirectToProvider(r *protocol.Request, attempt idp.Attempt) (protocol.Response, error) {
+	attempt.CallbackPath = l.path
+	if handoff, found := l.pages.handoffQuery(attempt.ReturnTo); found {
 		attempt.ReturnTo = l.pages.handoffPathIf(handoff, safeReturnPath(handoff),
 			func(path string) bool { return len(path) <= idp.MaxReturnBytes })
 	}
 	resp := redirect(pageLogin, "")
 	location, err := l.client.Start(r, attempt, resp.Header)
 	if err != nil {
-		return protocol.Response{}, l.failure(attempt.ReturnTo, err)
+		return protocol.Response{}, l.failure(r, attempt.ReturnTo, err)
 	}
 	resp.Header.Set("Location", location)
 	return resp, nil
@@ -59,14 +61,14 @@ func (l providerLogin) finish(ctx context.Context, r *protocol.Request, _ url.Va
 	}
 	login, returnTo, err := l.client.Finish(ctx, r, l.path)
 	if err != nil {
-		return protocol.Response{}, l.failure(returnTo, err)
+		return protocol.Response{}, l.failure(r, returnTo, err)
 	}
 	resp, err := l.pages.createSession(ctx, r, login, url.Values{"return_to": {returnTo}})
 	if errors.Is(err, contract.ErrUserDisabled()) {
 		err = idp.ErrDenied()
 	}
 	if err != nil {
-		return protocol.Response{}, l.failure(returnTo, err)
+		return protocol.Response{}, l.failure(r, returnTo, err)
 	}
 	l.client.EndAttempt(r, l.path, resp.Header)
 	resp.BrowserVerified = true
@@ -74,8 +76,6 @@ func (l providerLogin) finish(ctx context.Context, r *protocol.Request, _ url.Va
 }
 
 // failure returns an error that is shown on the login page.
-func (l providerLogin) failure(returnTo string, err error) error {
-	v := l.pages.newView(pageLogin)
-	v.ReturnTo = returnTo
-	return &pageError{view: v, err: err}
+func (l providerLogin) failure(r *protocol.Request, returnTo string, err error) error {
+	return &pageError{view: l.pages.newLoginView(r, returnTo), err: err}
 }

@@ -12,10 +12,11 @@ func templateValidationViews() (all []pageView) {
 		ID: "id", Current: true, Browser: "Firefox", System: "Linux", Address: "192.0.2.7", Used: roundedDuration{Days: 1},
 	}
 	program := deviceRow{ID: "id", Program: true, Agent: "curl", Application: "shop", Used: roundedDuration{Minutes: 2}}
+	program.KeySite = "wiki.example"
 	codes := []string{
 		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
 		problemUnknownSite, problemHandoff, problemCurrentPassword, problemRepeatedPassword, problemNewPassword,
-		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin,
+		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin, contract.FieldSiteKey,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}
@@ -23,7 +24,7 @@ func templateValidationViews() (all []pageView) {
 		{ID: "id", Label: "key"}}}
 	for _, page := range []string{
 		pageLogin, pageLogout, pageDevices, pageForbidden, pageMessage,
-		pagePassword, pagePrompt, pageFactors, pageRecoveryCodes,
+		pagePassword, pagePrompt, pageFactors, pageRecoveryCodes, pageSiteKey,
 	} {
 		for _, code := range append(providerProblems(), codes...) {
 			for _, loggedIn := range []bool{false, true} {
@@ -31,6 +32,9 @@ func templateValidationViews() (all []pageView) {
 				v.Providers = []providerButton{{Title: "Example", Path: "/"}}
 				v.OfferRemember = true
 				v.Remember = true
+				v.Organization, v.Site = "Example", "wiki.example"
+				v.AtLoginHost = code == ""
+				v.SiteKey = siteKeyView{Offered: true, Choices: []string{v.Site}, Site: v.Site, Key: "key", Expires: true}
 				v.HasPassword = loggedIn
 				v.Changed = code == ""
 				if code != "" {

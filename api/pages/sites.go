@@ -13,7 +13,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// siteRegistry holds the origins of the login host and of the registered sites. The zero value has none.
+// wildcard, as the first label of a host, stands for any one label.
+const wildcard = "*"
+
+// siteRegistry holds the origins of the login host and of the registered sites. The zero value has none. Its keys may
+// contain the wildcard.
 type siteRegistry struct {
 	loginOrigin   string
 	loginAudience session.Audience
@@ -35,6 +39,9 @@ func (c Config) SiteFilter() (func(session.Audience) bool, error) {
 }
 
 func newSiteRegistry(c Config) (sites siteRegistry, err error) {
+	if strings.Contains(c.LoginHost, wildcard) {
+		return sites, errors.New("the login host cannot be a wildcard")
+	}
 	if (c.LoginHost == "") != (len(c.Sites) == 0) {
 		return sites, errors.New("single sign-on needs both a login host and sites")
 	}
@@ -70,7 +77,7 @@ func newSiteRegistry(c Config) (sites siteRegistry, err error) {
 func parseOrigin(text string) (origin string, audience session.Audience, err error) {
 	origin = strings.ToLower(strings.TrimSuffix(text, "/"))
 	u, err := url.Parse(origin)
-	if err != nil || u.Scheme+"://"+u.Host != origin || contract.ValidateSiteHost(u.Hostname()) != nil {
+	if err != nil || u.Scheme+"://"+u.Host != origin || !isValidHostPattern(u.Hostname()) {
 		return "", "", fmt.Errorf("%q is not an origin: write it as https://wiki.example.com, without a path", text)
 	}
 	if u.Scheme != "https" && (u.Scheme != "http" || !strings.HasSuffix("."+u.Hostname(), ".localhost")) {
@@ -79,15 +86,62 @@ func parseOrigin(text string) (origin string, audience session.Audience, err err
 	return origin, session.SiteAudience(u.Hostname()), nil
 }
 
+// isValidHostPattern reports whether pattern is a host, or the wildcard below a domain that is not a top-level one.
+func isValidHostPattern(pattern string) bool {
+	domain, isWildcard := strings.CutPrefix(pattern, wildcard+".")
+	isTooWide := isWildcard && !strings.Contains(strings.Trim(domain, "."), ".")
+	return contract.ValidateSiteHost(domain) == nil && !isTooWide
+}
+
+// match returns the key under which a host is listed, or "". A host of its own takes precedence over a wildcard. label
+// is what the wildcard stands for.
+func (s siteRegistry) match(site session.Audience) (key session.Audience, label string) {
+	host, _ := site.Site()
+	if contract.ValidateSiteHost(host) != nil {
+		return "", ""
+	}
+	if s.listed[site] {
+		return site, ""
+	}
+	label, domain, _ := strings.Cut(host, ".")
+	if key = session.SiteAudience(wildcard + "." + domain); label == "" || !s.listed[key] {
+		return "", ""
+	}
+	return key, label
+}
+
 func (s siteRegistry) allows(site session.Audience) bool {
-	return s.loginOrigin == "" || s.listed[site]
+	if s.loginOrigin == "" {
+		return true
+	}
+	key, _ := s.match(site)
+	return key != ""
+}
+
+// originOf returns the origin of a registered site, or "".
+func (s siteRegistry) originOf(site session.Audience) string {
+	key, label := s.match(site)
+	return strings.Replace(s.origins[key], wildcard, label, 1)
+}
+
+// hosts returns the registered sites other than wildcards, sorted.
+func (s siteRegistry) hosts() (all []string) {
+	for site := range s.origins {
+		if host, _ := site.Site(); !strings.HasPrefix(host, wildcard) {
+			all = append(all, host)
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 func (s siteRegistry) isLoginHost(r *protocol.Request) bool {
 	return r.Call.Audience == s.loginAudience
 }
 
-func (s siteRegistry) isRegistered(r *protocol.Request) bool { return s.origins[r.Call.Audience] != "" }
+func (s siteRegistry) isRegistered(r *protocol.Request) bool {
+	return s.originOf(r.Call.Audience) != ""
+}
 
 // atRegisteredSite returns a handler that calls registered for the requests of a registered site, and otherwise other.
 func (p *pageHandler) atRegisteredSite(registered, other formHandler) formHandler {

@@ -22,6 +22,9 @@ const (
 	pageMessage   = "message" // the error page
 	pageHandoff   = "handoff" // the redirects between a site and the login host; it has no template
 
+	pageSiteKey = "key"
+	pageUser    = "user" // JSON; it has no template
+
 	pageFactors       = "factors"
 	pagePrompt        = "prompt" // asks for an enrolled or a new second factor
 	pageRecoveryCodes = "recovery"
@@ -41,10 +44,12 @@ type pageView struct {
 	// browser keeps the fragment of the requested URL, which the server never sees.
 	AtLoginURL bool
 
-	AtLoginHost bool // the host has no site behind it
+	Organization string // "" = not configured
+	Site         string // the host that the login is for; "" = unknown
+	AtLoginHost  bool   // the host has no site behind it
 
 	Providers               []providerButton // the identity providers to offer
-	NoPassword              bool             // the user must reauthenticate, and can do so only at an identity provider
+	NoPassword              bool             // the user can log in only at an identity provider
 	OfferRemember, Remember bool             // "remember me" is offered, and checked
 	HasPassword             bool             // the user logged in with a password that the cluster stores
 	Changed                 bool             // the password was just changed
@@ -52,6 +57,7 @@ type pageView struct {
 	Prompt        promptView
 	Factors       contract.SecondFactorList
 	RecoveryCodes []string
+	SiteKey       siteKeyView
 
 	Devices, Programs []deviceRow
 	More              bool // the lists are truncated
@@ -59,7 +65,10 @@ type pageView struct {
 }
 
 func (p *pageHandler) newView(page string) pageView {
-	return pageView{Page: page, Paths: p.paths, Providers: p.providerButtons(""), OfferRemember: p.rememberMe > 0}
+	return pageView{
+		Page: page, Paths: p.paths, Organization: p.organization, Providers: p.providerButtons(""),
+		NoPassword: p.loginProvider != nil, OfferRemember: p.rememberMe > 0,
+	}
 }
 
 // errorView is an error as the templates see it.
@@ -137,6 +146,9 @@ type pageError struct {
 func (e *pageError) Error() string { return e.err.Error() }
 func (e *pageError) Unwrap() error { return e.err }
 
+// bearerChallenge is the WWW-Authenticate of a 401. It does not trigger a browser prompt.
+const bearerChallenge = `Bearer realm="hydrastore"`
+
 // defaultRetryAfter is the Retry-After value, in seconds, for a 503 that specifies none.
 const defaultRetryAfter = "2"
 
@@ -153,7 +165,7 @@ func (p *pageHandler) errorResponse(f protocol.Failure) protocol.Response {
 	r := p.templates.render(f.Status, v)
 	switch {
 	case f.Status == http.StatusUnauthorized:
-		r.Header.Set("WWW-Authenticate", `Bearer realm="hydrastore"`) // does not trigger a browser prompt
+		r.Header.Set("WWW-Authenticate", bearerChallenge)
 	case f.Status == http.StatusServiceUnavailable && f.Public.RetryAfter == 0:
 		r.Header.Set("Retry-After", defaultRetryAfter)
 	}

@@ -56,6 +56,8 @@ type Route struct {
 // Request is a request as parsed by the server.
 type Request struct {
 	Method string
+	// Origin is the scheme, host and port that the client asked for, as far as the proxy reports them. It is unverified.
+	Origin string
 	Query  string // raw, without "?"
 	Header http.Header
 	Body   []byte // complete, within the server's limit

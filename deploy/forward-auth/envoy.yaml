@@ -33,6 +33,7 @@ static_resources:
                           - remove: remote-user
                           - remove: remote-groups
                           - remove: remote-email
+                          - remove: remote-name
                           - append:
                               header: {key: x-forwarded-method, value: "%REQ(:method)%"}
                               append_action: OVERWRITE_IF_EXISTS_OR_ADD
@@ -77,12 +78,12 @@ static_resources:
                       http_service:
                         server_uri: &nodes {uri: "http://hydrastore", cluster: hydrastore, timeout: 15s}
                         path_override: /v1/forward-auth?status=200&redirect=true
-                        # Hydrastore returns the request's cookies without its own. The site receives only those.
+                        # Hydrastore returns Cookie and Authorization without its own keys. The site receives only those.
                         authorization_request: &request
                           headers_to_add: [{key: sec-hydrastore-filter-cookies, value: "1"}]
                         authorization_response: &response
                           allowed_upstream_headers:
-                            patterns: [{exact: remote-user}, {exact: remote-groups}, {exact: remote-email}, {exact: cookie}]
+                            patterns: [{prefix: remote-}, {exact: cookie}]
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -116,7 +117,7 @@ static_resources:
                         # Public without a check, so the site gets no cookies and no user.
                         - match: {path: /robots.txt}
                           route: &site {cluster: site, timeout: 0s} # the default aborts responses after 15 s
-                          request_headers_to_remove: [cookie]
+                          request_headers_to_remove: [cookie, authorization]
                           typed_per_filter_config: *unchecked
                         # Only for the group site-admins.
                         - match: {prefix: /admin-example/}

@@ -8,8 +8,8 @@ local forwarded = {
     "accept", "authorization", "cookie", "referer", "user-agent", "sec-fetch-mode", "sec-fetch-site",
     "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto",
 }
--- Hydrastore returns the request's cookies without its own. The site receives only those.
-local to_site = { "remote-user", "remote-groups", "remote-email", "cookie" }
+-- Hydrastore returns Cookie and Authorization without its own keys. The site receives only those.
+local to_site = { "remote-user", "remote-groups", "remote-email", "remote-name", "cookie", "authorization" }
 local to_client = { "location", "www-authenticate", "content-type", "content-security-policy", "cache-control" }
 local rejections = { [302] = true, [401] = true, [403] = true, [431] = true }
 

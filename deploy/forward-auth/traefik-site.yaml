@@ -58,12 +58,13 @@ http:
     strip-identity:
       headers:
         customRequestHeaders:
-          {Remote-User: "", Remote-Groups: "", Remote-Email: "", Remote_User: "", Remote_Groups: "", Remote_Email: ""}
+          {Remote-User: "", Remote-Groups: "", Remote-Email: "", Remote-Name: "",
+           Remote_User: "", Remote_Groups: "", Remote_Email: "", Remote_Name: ""}
     deny:
       ipAllowList: {sourceRange: [255.255.255.255]}
     strip-cookies:
       headers:
-        customRequestHeaders: {Cookie: ""}
+        customRequestHeaders: {Cookie: "", Authorization: ""}
     preflight:
       headers:
         accessControlAllowOriginList: ["https://app.example"]
@@ -76,14 +77,14 @@ http:
     # Try the next node if one is unreachable. A request that reached a node is never retried.
     retry-next-node:
       retry: {attempts: 3}
-    # Hydrastore returns the request's cookies without its own. The site receives only those.
+    # Hydrastore returns Cookie and Authorization without its own keys. The site receives only those.
     filter-cookies:
       headers:
         customRequestHeaders: {Sec-Hydrastore-Filter-Cookies: "1"}
     hydrastore:
       forwardAuth: &check
         address: http://127.0.0.1:8081/v1/forward-auth?redirect=true
-        authResponseHeaders: [Remote-User, Remote-Groups, Remote-Email, Cookie]
+        authResponseHeaders: [Remote-User, Remote-Groups, Remote-Email, Remote-Name, Cookie, Authorization]
         preserveLocationHeader: true # otherwise a relative redirect leads to the address above
     hydrastore-admin:
       forwardAuth:

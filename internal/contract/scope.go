@@ -78,7 +78,10 @@ func ScopesOfRoles(roles []session.Role) (granted Scope) {
 // ScopesOfAudience returns the most that a key of this audience may do, whatever its roles. It is empty for
 // AudienceRedis, whose keys only open a keyspace, and for an unknown audience.
 func ScopesOfAudience(a session.Audience) Scope {
+	_, isSiteKey := a.KeySite()
 	switch _, isSite := a.Site(); {
+	case isSiteKey:
+		return ScopeSession
 	case a == session.AudienceAPI:
 		return allScopes
 	case a == session.AudienceConsole:

@@ -108,6 +108,8 @@ func describeFirstFactor(l Line) string {
 			return " earlier, and was recognised when the application's stored keys were reclassified"
 		}
 		return " to the application " + l.Actor
+	case "site_key":
+		return " the program " + strconv.Quote(l.Label) + ", with a site key"
 	case "delegation":
 		if l.Label == "" {
 			return " at a site, by single sign-on"

@@ -16,7 +16,7 @@ func CanGrowStoredData(c *fsmpb.Command, m *fsm.Machine) bool {
 	case *fsmpb.Command_CreateSession, *fsmpb.Command_PatchAttributes, *fsmpb.Command_AlterSession,
 		*fsmpb.Command_PatchPreferences, *fsmpb.Command_BeginImport, *fsmpb.Command_ImportUsers,
 		*fsmpb.Command_ImportSessions, *fsmpb.Command_ImportRevisions, *fsmpb.Command_ImportKeys,
-		*fsmpb.Command_DelegateSession, *fsmpb.Command_RedeemSiteCode, *fsmpb.Command_Chunk:
+		*fsmpb.Command_DelegateSession, *fsmpb.Command_RedeemSiteCode, *fsmpb.Command_CreateSiteKey, *fsmpb.Command_Chunk:
 		return true
 	case *fsmpb.Command_Transact:
 		return slices.ContainsFunc(kind.Transact.GetTransactions(), func(t *fsmpb.Transaction) bool {

@@ -25,6 +25,17 @@ func IsSameOrigin(r *http.Request) bool {
 	return origin.Scheme == "https" || (origin.Scheme == "http" && isLoopback(origin.Hostname()))
 }
 
+// RequestOrigin returns the origin of a page that needs the session cookie. Browsers accept that only over HTTPS,
+// or from localhost.
+func RequestOrigin(r *http.Request) string {
+	host := cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host)
+	name := hostName(host)
+	if isLoopback(name) || strings.HasSuffix(name, ".localhost") {
+		return cmp.Or(r.Header.Get("X-Forwarded-Proto"), connectionScheme(r)) + "://" + host
+	}
+	return "https://" + host
+}
+
 func isLoopback(host string) bool {
 	if strings.EqualFold(host, "localhost") {
 		return true

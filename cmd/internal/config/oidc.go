@@ -121,6 +121,11 @@ func (l *loader) oidcSettings() []Setting {
 // validateOIDC checks that a session survives one failed revalidation, even if it ends after half of oidc.max_outage.
 // It also rejects a second source of bare names: the cluster does not know a directory's users before they log in.
 func (l *loader) validateOIDC() {
+	name := l.config.API.Pages.LoginProvider
+	isLoginProvider := func(i idp.Issuer) bool { return i.Login != nil && i.Login.Name == name }
+	if name != "" && !slices.ContainsFunc(l.config.OIDC.Issuers, isLoginProvider) {
+		l.addProblem("api.pages.login_provider", "no provider in oidc.issuers has the name %q", name)
+	}
 	if len(l.config.Directories) > 0 && slices.ContainsFunc(l.config.OIDC.Issuers, hasBareNames) {
 		l.addProblem("oidc.issuers", "bare_names would let a provider's user take the name of a directory's user; "+
 			"remove it, or the directory")

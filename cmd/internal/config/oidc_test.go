@@ -10,7 +10,7 @@ import (
 
 func TestLoad_OIDCLogin(t *testing.T) {
 	t.Parallel()
-	const secret = "a-secret-of-the-client"
+	const secret, bare = "a-secret-of-the-client", ", bare_names: true"
 	file, short := filepath.Join(t.TempDir(), "secret"), filepath.Join(t.TempDir(), "short")
 	for path, content := range map[string]string{file: secret + "\n", short: "secret"} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -38,7 +38,7 @@ func TestLoad_OIDCLogin(t *testing.T) {
 		"at least 16 bytes":            issuers("name: corp, client_secret_file: " + short),
 		"is not a role":                issuers(corp + ", group_roles: [ops=boss]"),
 		"the name corp is there twice": issuers(corp, corp),
-		"only one provider":            issuers(corp+", bare_names: true", "bare_names: true, name: b, client_secret_file: "+file),
+		"only one provider":            issuers(corp+bare, "name: b, client_secret_file: "+file+bare),
 		"at least four times":          append(issuers(corp), "HYDRASTORE_OIDC_MAX_OUTAGE=19m"),
 	} {
 		if _, err := load(t, "", environ, nil); err == nil || !strings.Contains(err.Error(), want) {

@@ -141,12 +141,20 @@ func (l *loader) apiSettings() []Setting {
 			value: durationRangeParser(0, contract.MaxCookieLifetime).bindTo(&a.Pages.RememberMe),
 			Help: "Offers \"Remember me\" on the login page, which keeps the cookie when the browser closes. The value is " +
 				"the idle timeout of such a session, if its policy has `allow_longer_idle`. 0: not offered."},
+		{Key: "api.pages.organization", value: stringParser().bindTo(&a.Pages.Organization),
+			Help: "Name that the login page shows above its heading, such as `Example Corp`."},
+		{Key: "api.pages.login_provider", value: stringParser().bindTo(&a.Pages.LoginProvider),
+			Help: "The `name` of a provider in `oidc.issuers`. The login page then redirects to it at once, and accepts no " +
+				"password. The console and the REST API still do."},
+		{Key: "api.pages.site_keys", Default: "true", value: boolParser().bindTo(&a.Pages.SiteKeys),
+			Help: "Let users create [site keys](protect-a-site.md#site-keys) for Git and calendar programs. `false` also " +
+				"rejects the existing keys."},
 		{Key: "api.pages.login_host", value: stringParser().bindTo(&a.Pages.LoginHost),
 			Help: "Origin at which the users of `api.pages.sites` log in, such as `https://login.example.com`. See " +
 				"[single sign-on](protect-a-site.md#single-sign-on). Default: each site has its own login."},
 		{Key: "api.pages.sites", value: stringListParser().bindTo(&a.Pages.Sites),
 			Help: "Origins of the sites that get their sessions from `api.pages.login_host`, such as " +
-				"`https://wiki.example.com`."},
+				"`https://wiki.example.com`. In `https://*.preview.example.com`, the `*` stands for one label."},
 		{Key: "api.pages.own_login_sites", value: stringListParser().bindTo(&a.Pages.OwnLoginSites),
 			Help: "Origins of the sites that keep their own login page beside `api.pages.login_host`. With a login host, " +
 				"every host that is not listed is rejected."},

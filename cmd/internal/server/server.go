@@ -217,6 +217,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	c.Registerer, c.Gatherer = registry, registry
 	if o.Config.API.ServesLoginPages() {
 		c.LoginPage, c.DevicePrefix = pages.LoginPath(o.Config.API.Pages.Prefix), o.Config.API.Pages.Prefix
+		c.SiteKeys = o.Config.API.Pages.SiteKeys
 		c.ForbiddenPage = pages.ForbiddenPath(o.Config.API.Pages.Prefix)
 	}
 	s.memory.applyAPILimits(&c)

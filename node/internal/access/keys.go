@@ -141,13 +141,14 @@ func isValidAt(c contract.Call, r fsm.SessionRecord) bool {
 }
 
 // admit reports whether c may use the session r, to which one of its keys belongs. If not, the key is treated as
-// unknown. A service presents the keys of its users wherever they logged in, except those of the console and of
-// applications. CodeForbidden: the service may not act under the session's policy.
+// unknown. A service presents the keys of its users wherever they logged in, except those of the console, of
+// applications and site keys. CodeForbidden: the service may not act under the session's policy.
 func (ks *Keys) admit(c contract.Call, which keyOfCall, r fsm.SessionRecord) (bool, error) {
+	_, isSiteKey := r.Audience.KeySite()
 	switch {
 	case which == callerKey:
 		return isValidAt(c, r), nil
-	case r.Audience == session.AudienceConsole || r.Audience == session.AudienceRedis:
+	case r.Audience == session.AudienceConsole || r.Audience == session.AudienceRedis || isSiteKey:
 		return false, nil
 	case !c.Operator && !ks.fsm.MayActUnderPolicy(c.Key.Hash(), r.Policy):
 		if _, isActive := ks.Session(c.Key); !isActive { // it has ended since it was authenticated
