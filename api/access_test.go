@@ -113,6 +113,7 @@ func accessRules() map[string]accessRule {
 		"POST /v1/users": adminWith(`{"user":"new"}`), "PATCH /v1/users/:user": adminWith(`{"roles":["user"]}`),
 		"DELETE /v1/users/:user":                admin,
 		"DELETE /v1/users/:user/second_factors": admin,
+		"POST /v1/users/:user/setup_link":       adminWith(`{"password":true}`),
 		"GET /v1/users/:user/sessions":          read,
 		"DELETE /v1/users/:user/sessions":       {bearer: revokers},
 
@@ -156,6 +157,7 @@ func accessRules() map[string]accessRule {
 			cookie: "site", target: "/.hydrastore/handoff?site=other.example&challenge=" + contract.SiteChallenge("v"),
 		},
 		"POST /.hydrastore/login": keyless, "GET /.hydrastore/redeem": keyless, "POST /backchannel-logout": keyless,
+		"GET /.hydrastore/setup": keyless, "POST /.hydrastore/setup": keyless,
 		"POST /.hydrastore/device/register": keyless, "POST /.hydrastore/device/refresh": keyless,
 
 		"GET /console": viewer, "GET /console/user": viewer,
@@ -192,6 +194,8 @@ func accessRules() map[string]accessRule {
 		"POST /console/user/disable":       consoleAdmin("name=shop/42"),
 		"GET /console/user/enable":         adminForm,
 		"POST /console/user/enable":        consoleAdmin("name=other"),
+		"GET /console/user/link":           adminForm,
+		"POST /console/user/link":          consoleAdmin("name=other&steps=password"),
 		"GET /console/user/reset-factors":  adminForm,
 		"POST /console/user/reset-factors": consoleAdmin("name=other"),
 		"GET /console/user/delete":         adminForm,

@@ -623,7 +623,9 @@ paths:
       operationId: revokeSession
       tags: [sessions]
       summary: Revoke a session
-      description: For the session's user and the roles `helpdesk` and `admin`; other callers get 404.
+      description: |
+        For the session's user and the roles `helpdesk` and `admin`; other callers get 404. `helpdesk` gets 403 for a
+        user with any role other than `user`.
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -684,7 +686,7 @@ paths:
       tags: [sessions]
       summary: Revoke a user's sessions
       description: |
-        For the user and the roles `helpdesk` and `admin`.
+        For the user and role `admin`, and for role `helpdesk` if the user has no role other than `user`.
         Atomically revokes all sessions that the list returns, and node-local sessions of other
         nodes. `permanent=true` revokes the permanent sessions instead.
       parameters:
@@ -886,6 +888,41 @@ paths:
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
+  /v1/users/{user}/setup_link:
+    parameters:
+      - $ref: "#/components/parameters/UserName"
+    post:
+      operationId: issueSetupLink
+      tags: [users]
+      summary: Issue a one-time link for a password or the first second factor
+      description: |
+        The link opens a login page, works once, expires after 24 hours and invalidates the user's earlier one. A link
+        for a password needs an account, and also enrolls a second factor if a policy requires one. Requires role
+        `admin`. 409 if the login pages are off, or a second factor is requested for a user who has one.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SetupSteps"}
+      responses:
+        "200":
+          description: The link. It is not shown again.
+          headers:
+            Hydrastore-Index: {$ref: "#/components/headers/Index"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SetupLink"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "415": {$ref: "#/components/responses/UnsupportedMediaType"}
+        "503": {$ref: "#/components/responses/NotDone"}
+        "504": {$ref: "#/components/responses/Unknown"}
+        default: {$ref: "#/components/responses/AnyProblem"}
+
   /v1/users/{user}/history:
     parameters:
       - $ref: "#/components/parameters/UserName"
@@ -965,7 +1002,8 @@ paths:
       description: |
         Resets the failed-login counters of `user` for all addresses, or those of `client_ip` and its subnet for all
         users. Specify exactly one of them. Requires role `helpdesk`. A password that an admin sets for another user
-        also resets that user's counters.
+        also resets that user's counters. Without role `admin`, a user must have no role other than `user` and can be
+        unlocked once in 30 minutes, and an address keeps the counters of single users.
       parameters:
         - name: user
           in: query
@@ -2377,6 +2415,24 @@ components:
       properties:
         revoked: {type: integer, description: The number of revoked sessions.}
         sessions_node: {$ref: "#/components/schemas/SessionsNode"}
+    SetupSteps:
+      type: object
+      additionalProperties: false
+      description: At least one field must be true.
+      properties:
+        password: {type: boolean, description: The user chooses a new password.}
+        second_factor: {type: boolean, description: The user enrolls the first second factor.}
+    SetupLink:
+      type: object
+      required: [user, url, password, second_factor, expires_at]
+      properties:
+        user: {type: string}
+        url:
+          type: string
+          description: A secret. Without a login host it is only a path, which works at every site with login pages.
+        password: {type: boolean}
+        second_factor: {type: boolean}
+        expires_at: {type: string, format: date-time}
     Unlocked:
       type: object
       required: [counters]
@@ -2512,8 +2568,8 @@ components:
       description: |
         `user` manages its own sessions. `service` creates and validates sessions for users, under the service's own
         policies. `readonly` reads sessions, users, policies, applications and the cluster's status. `helpdesk` includes
-        `readonly`, revokes any session and resets the login throttle. `backup` downloads backups. `admin` has all
-        permissions.
+        `readonly`, and revokes the sessions of ordinary users and unlocks them. `backup` downloads backups. `admin` has
+        all permissions; its changes need a permanent key or a login within 15 minutes, or get 401 `reauthenticate`.
     User:
       type: object
       required: [user, roles, policies, disabled, has_password, md5_login, sessions, created_at, version]
@@ -2566,7 +2622,7 @@ components:
         password:
           type: string
           format: password
-          description: At least 8 characters and at most 1,024 bytes. If omitted, only trusted logins are possible.
+          description: At least 8 characters and at most 1,024 bytes. If omitted, a setup link can set it.
         roles:
           type: array
           items: {$ref: "#/components/schemas/Role"}

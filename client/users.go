@@ -40,6 +40,15 @@ func (c *Client) ResetSecondFactors(ctx context.Context, name string, options ..
 	return c.deleteResource(ctx, userPath(name)+"/second_factors", options)
 }
 
+// IssueSetupLink returns a one-time link with which a user sets a password or enrolls the first second factor. It
+// invalidates the user's earlier link.
+func (c *Client) IssueSetupLink(
+	ctx context.Context, name string, steps session.SetupSteps, options ...Option,
+) (session.SetupLink, error) {
+	r := c.newRequest(http.MethodPost, userPath(name)+"/setup_link", options).withJSONBody(apiv1.FromSetupSteps(steps))
+	return fetchResult(ctx, c, r, apiv1.SetupLink.ToDomain)
+}
+
 // Unlock clears the failed-login throttle of a user or an address.
 func (c *Client) Unlock(
 	ctx context.Context, target session.UnlockRequest, options ...Option,

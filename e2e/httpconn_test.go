@@ -46,6 +46,7 @@ type httpResponse struct {
 
 // body is the union of the response fields that tests use.
 type body struct {
+	URL        string
 	Key        string
 	ID         string
 	Number     uint64

@@ -52,14 +52,19 @@ func TestPasskey_BrowserLogin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.logIn("ann", servicePassword)
-	b.wantPage(host(0)+factors, "Your password alone")
-	click("#add")
-	b.wantPage(host(0)+factors+"?add", "Create a passkey")
+	link := c.must(0, http.StatusOK, request{
+		method: http.MethodPost, path: "/v1/users/ann/setup_link", key: admin, body: fields{"second_factor": true},
+	})
+	setup := host(0) + link.body.URL
+	b.do(chromedp.Navigate(setup))
+	b.wantPage(setup, "Enter your password first")
+	b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword))
+	click("button")
+	b.wantPage(host(0)+"/.hydrastore/setup", "Create a passkey")
 	b.wantReadable("pages-enroll")
 	b.do(chromedp.SendKeys(chromedp.CSS("#label"), "laptop"))
 	click("#use-passkey")
-	b.wantPage(host(0)+factors, "Save your recovery codes")
+	b.wantPage(host(0)+loginPage, "Save your recovery codes")
 	b.wantReadable("pages-recovery")
 	b.do(chromedp.Navigate(host(0) + "/.hydrastore/password"))
 	b.wantReadable("pages-password")

@@ -46,6 +46,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	if err := cmp.Or(s.checkPutUserMode(c, slot, by), s.checkUserChange(c, slot, &change)); err != nil {
 		return err
 	}
+	s.withdrawSetupLinks(c, slot)
 	if slot == 0 {
 		slot = s.users.add(c.Name)
 	}
@@ -119,12 +120,17 @@ func (s *state) errNameInUse(name string) *session.Error {
 
 // hasActiveSession reports whether a user has an active session. It returns false for slot 0.
 func (s *state) hasActiveSession(slot userSlot) bool {
+	return s.hasActiveSessionWith(slot, func(sessionSlot) bool { return true })
+}
+
+// hasActiveSessionWith is hasActiveSession for the sessions that match.
+func (s *state) hasActiveSessionWith(slot userSlot, matches func(sessionSlot) bool) bool {
 	if slot == 0 {
 		return false
 	}
 	for _, head := range s.users.links.At(slot).heads {
 		for at := head; at != 0; {
-			if s.isActive(at) {
+			if matches(at) && s.isActive(at) {
 				return true
 			}
 			at = s.sessions.nextInRing(at, ofUser)
@@ -300,6 +306,7 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 // deleteAccount deletes a user's account and revokes its sessions. The user record remains until the last of them is
 // removed.
 func (s *state) deleteAccount(slot userSlot) {
+	s.setupLinks.Delete(string(s.users.name(slot)))
 	s.users.removeAccount(slot)
 	s.markAllUserSessionsRevoked(slot)
 	s.users.dropIfUnused(slot)

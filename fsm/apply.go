@@ -179,6 +179,10 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.upgradePassword(k.UpgradePassword, r)
 	case *fsmpb.Command_PutSecondFactors:
 		return s.putSecondFactors(k.PutSecondFactors, r)
+	case *fsmpb.Command_IssueSetupLink:
+		return s.issueSetupLink(k.IssueSetupLink)
+	case *fsmpb.Command_SetPasswordByLink:
+		return s.setPasswordByLink(k.SetPasswordByLink, r)
 	case *fsmpb.Command_DeleteUser:
 		return s.deleteUser(k.DeleteUser, r)
 	case *fsmpb.Command_PutPolicy:

@@ -131,13 +131,13 @@ func TestChallengeSecret_Lifetime(t *testing.T) {
 	if secret, ok := l.m.ChallengeSecret(hourStart); !ok || string(secret) != "one" {
 		t.Fatalf("secret %q %v", secret, ok)
 	}
-	if at, ok := l.m.NextDeadlineMS(); !ok || at != hourStart+hour+60_000 {
+	if at, ok := l.m.NextDeadlineMS(); !ok || at != hourStart+hour+600_000 {
 		t.Fatalf("next deadline %d %v", at, ok)
 	}
 	l.clock = hourStart + hour + 58_999
 	l.must(put(hourStart+hour, "two"))
 	l.must(challengeFrom(1, hourStart+hour-1000)) // of the hour before
-	l.clock = hourStart + hour + 60_000
+	l.clock = hourStart + hour + 600_000
 	l.apply()
 	if _, ok := l.m.ChallengeSecret(hourStart); ok {
 		t.Error("the secret of the hour before is still there")
@@ -155,7 +155,7 @@ func TestChallenge_RejectsMalformed(t *testing.T) {
 		"short hash": {Hash: hash16(1)[1:], HourMs: hourStart, ExpiryMs: start + 1},
 		"no hour":    {Hash: hash16(1), HourMs: hourStart + 1, ExpiryMs: start + 1},
 		"no end":     {Hash: hash16(1), HourMs: hourStart},
-		"for ever":   {Hash: hash16(1), HourMs: hourStart, ExpiryMs: hourStart + 3_660_001},
+		"for ever":   {Hash: hash16(1), HourMs: hourStart, ExpiryMs: hourStart + 4_200_001},
 	} {
 		if r := l.do(useChallenge(c)); codeOf(r) != codeInvalid {
 			t.Errorf("%s: got %v", name, r)

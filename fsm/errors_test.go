@@ -74,6 +74,8 @@ func malformedCommands() []malformedCommand {
 		{&fsmpb.DeleteUser{Caller: system()}, "name"},
 		{&fsmpb.UpgradePassword{User: "bob"}, "password_hash"},
 		{&fsmpb.PutSecondFactors{User: "bob", Factors: &fsmpb.SecondFactors{}, Caller: system()}, "reason"},
+		{&fsmpb.IssueSetupLink{User: "bob", Password: true, Caller: system()}, "token_hash"},
+		{&fsmpb.SetPasswordByLink{User: "bob", TokenHash: bytesOf(keyOf(1))}, "password_hash"},
 		{&fsmpb.LoginFailed{User: "bob"}, "reason"},
 		{&fsmpb.DeclareKeys{User: "bob", Caller: system()}, "role"},
 

@@ -30,6 +30,7 @@ const (
 	EventUserChanged         EventKind = "user_changed"
 	EventUserDeleted         EventKind = "user_deleted"
 	EventSecondFactorChanged EventKind = "second_factor_changed" // see Reason
+	EventSetupLinkIssued     EventKind = "setup_link_issued"     // see Reason
 	EventPolicyCreated       EventKind = "policy_created"
 	EventPolicyChanged       EventKind = "policy_changed"
 	EventPolicyDeleted       EventKind = "policy_deleted"

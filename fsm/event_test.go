@@ -32,6 +32,8 @@ var commandEvents = map[string][]fsm.EventKind{
 	"upgrade_password":     nil, // the user and the password are unchanged
 	"delete_user":          {fsm.EventUserDeleted},
 	"put_second_factors":   {fsm.EventSecondFactorChanged},
+	"issue_setup_link":     {fsm.EventSetupLinkIssued},
+	"set_password_by_link": {fsm.EventUserChanged},
 	"put_policy":           {fsm.EventPolicyCreated, fsm.EventPolicyChanged},
 	"delete_policy":        {fsm.EventPolicyDeleted},
 	"put_limits":           {fsm.EventLimitsChanged},

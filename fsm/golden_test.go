@@ -397,13 +397,24 @@ func goldenSteps() []goldenStep {
 		}}},
 		{"put_second_factors", putSecondFactors(&fsmpb.PutSecondFactors{
 			User: "enrolled", ExpectedVersion: ptr(uint64(0)), Reason: fsmpb.PutSecondFactors_REASON_ENROLLED,
-			Caller: system(), ExceptId: bytesOf(idOf(1)), Factors: &fsmpb.SecondFactors{
+			SetupTokenHash: bytesOf(keyOf(4)),
+			Caller:         system(), ExceptId: bytesOf(idOf(1)), Factors: &fsmpb.SecondFactors{
 				Version: 1, Handle: bytesOf(idOf(2)), SealedTotpSecret: sealedValue(2, 't'), TotpStep: 7,
 				RecoveryHashes: [][]byte{bytesOf(keyOf(3))}, Passkeys: []*fsmpb.Passkey{{
 					Id: []byte("id"), PublicKey: []byte("key"), Host: "login.example.com", Label: "laptop", CreatedMs: start,
 					SignCount: 3, BackupEligible: true,
 				}},
 			}})},
+		{"put_user_invited", putUser(account("invited", ""))},
+		{"issue_setup_link", issueSetupLink(&fsmpb.IssueSetupLink{
+			User: "invited", TokenHash: bytesOf(keyOf(4)), Password: true, SecondFactor: true, Caller: system(),
+		})},
+		{"set_password_by_link", &fsmpb.Command{Kind: &fsmpb.Command_SetPasswordByLink{
+			SetPasswordByLink: &fsmpb.SetPasswordByLink{
+				User: "invited", TokenHash: bytesOf(keyOf(4)), PasswordHash: "$argon2id$chosen", UserHash: 7,
+				Address: goldenAddress(9),
+			},
+		}}},
 		{"touch_batch", touchBatch(
 			&fsmpb.Touch{Id: bytesOf(idOf(190)), UsedMs: start + 600_000, Tickle: true},
 			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, TtlMs: 60_000, KeyHash: bytesOf(hashOf(4))},

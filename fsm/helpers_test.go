@@ -185,6 +185,10 @@ func upgradePassword(c *fsmpb.UpgradePassword) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_UpgradePassword{UpgradePassword: c}}
 }
 
+func issueSetupLink(c *fsmpb.IssueSetupLink) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_IssueSetupLink{IssueSetupLink: c}}
+}
+
 func putSecondFactors(c *fsmpb.PutSecondFactors) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_PutSecondFactors{PutSecondFactors: c}}
 }

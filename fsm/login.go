@@ -220,6 +220,9 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sess
 	if c.External != nil {
 		s.confirmSiteKeys(l.user, l.relations.claims)
 	}
+	if l.method == methodDirectory {
+		s.seenUsers.Add(c.User)
+	}
 	s.activity.CountLogin()
 	s.retainSealKeys(l.attributes)
 	if l.idempotency != nil {

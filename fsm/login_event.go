@@ -96,3 +96,9 @@ var loginFailures = map[fsmpb.LoginFailed_Reason]string{
 	fsmpb.LoginFailed_REASON_NO_AUTH_TIME:    "no_auth_time",
 	fsmpb.LoginFailed_REASON_NO_CONSOLE_ROLE: "no_console_role",
 }
+
+// IsKnownUser reports whether a name has an account, a session or second factors, or has recently logged in through a
+// directory. The audit log records no other name of a failed login, because it may be a misplaced password.
+func (m *Machine) IsKnownUser(name string) bool {
+	return withReadLock(m, func(s *state) bool { return s.users.find(name) != 0 || s.seenUsers.Has(name) })
+}

@@ -197,6 +197,14 @@ func privileged(roles []fsmpb.Role) bool {
 	return slices.Contains(roles, admin) || slices.Contains(roles, service)
 }
 
+// isProtectedFrom reports whether only an admin may revoke the session, and by is none; nil = the system.
+func (s *modelSession) isProtectedFrom(by *modelSession) bool {
+	if by == nil || by.user == s.user || slices.Contains(by.effectiveRoles(), admin) {
+		return false
+	}
+	return privileged(s.rolesKept()) || (s.user.stored && privileged(s.user.roles))
+}
+
 // mayActForOthers reports whether the caller is privileged; nil = the system.
 func mayActForOthers(by *modelSession) bool { return by == nil || privileged(by.effectiveRoles()) }
 
@@ -609,12 +617,14 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 	if s != nil {
 		owner = s.user
 	}
-	_, code := m.authorize(c.Caller, owner)
+	by, code := m.authorize(c.Caller, owner)
 	switch {
 	case (code == session.CodeForbidden && c.Caller.OrOwner) || (code == "" && s == nil):
 		set(r, session.CodeNotFound, "")
 	case code != "":
 		set(r, code, "caller")
+	case s.isProtectedFrom(by):
+		set(r, session.CodeForbidden, "user")
 	default:
 		m.remove(s)
 		count(r, 1)
@@ -636,6 +646,12 @@ func (m *model) revokeMany(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 	var owner *modelUser
 	if own {
 		owner = by.user
+	}
+	for _, id := range c.Ids {
+		if s := m.byID(id); !own && m.serves(s) && s.isProtectedFrom(by) {
+			set(r, session.CodeForbidden, "user")
+			return
+		}
 	}
 	n := uint64(0)
 	for _, id := range c.Ids {
@@ -665,9 +681,18 @@ func (m *model) exempt(u *modelUser, id []byte) *modelSession {
 
 func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 	u := m.users[c.User]
-	if _, code := m.authorize(c.Caller, u); code != "" {
+	by, code := m.authorize(c.Caller, u)
+	if code != "" {
 		set(r, code, "caller")
 		return
+	}
+	if u != nil {
+		ofAccount := &modelSession{user: u, roles: []fsmpb.Role{plain}}
+		protected := m.of(func(s *modelSession) bool { return s.user == u && m.alive(s) && s.isProtectedFrom(by) })
+		if ofAccount.isProtectedFrom(by) || len(protected) > 0 {
+			set(r, session.CodeForbidden, "user")
+			return
+		}
 	}
 	count(r, 0)
 	if u != nil {

@@ -201,7 +201,7 @@ type modelSecret struct {
 	secret string
 }
 
-func (s modelSecret) end() int64 { return s.hour + 3_660_000 }
+func (s modelSecret) end() int64 { return s.hour + 4_200_000 }
 
 type modelUsed struct {
 	hash string
@@ -248,7 +248,7 @@ func (m *model) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 	used := slices.ContainsFunc(m.used, func(u modelUsed) bool { return u.hash == string(c.Hash) })
 	switch {
 	case len(c.Hash) != 16 || c.HourMs%3_600_000 != 0 || c.HourMs < 0 || c.ExpiryMs <= c.HourMs ||
-		c.ExpiryMs > c.HourMs+3_660_000:
+		c.ExpiryMs > c.HourMs+4_200_000:
 		set(r, session.CodeInvalid, "")
 	case c.ExpiryMs <= m.clock:
 		set(r, session.CodeUnauthenticated, contract.FieldChallenge)

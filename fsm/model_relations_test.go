@@ -116,6 +116,9 @@ func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 		}
 		return s.subject != "" && s.subject == string(c.SubjectHash)
 	}) {
+		if s.isProtectedFrom(by) {
+			continue
+		}
 		if !m.alive(s) {
 			m.endNow(s, m.endCause(s))
 			continue

@@ -48,8 +48,10 @@ func (s *state) revokeIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 	if sid != (contract.ProviderIdentityHash{}) {
 		hash = sid
 	}
-	s.suspendSiteKeys(s.users.bySubject[subject]) // also if the user has no session
-	count, more := s.revokeByProviderIdentity(hash)
+	if user := s.users.bySubject[subject]; by.isAdmin() || !s.isPrivilegedUser(user) {
+		s.suspendSiteKeys(user) // also if the user has no session
+	}
+	count, more := s.revokeByProviderIdentity(by, hash)
 	for _, name := range c.RealmUsers {
 		count += s.revokeAppUser(name)
 	}
@@ -72,14 +74,16 @@ func (s *state) revokeAppUser(name string) (revokedCount uint64) {
 	return revokedCount
 }
 
-// revokeByProviderIdentity revokes the active sessions with an identity hash. more reports that some remain.
-func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (count uint64, more bool) {
+// revokeByProviderIdentity revokes the active sessions with an identity hash that the caller may act on. more reports
+// that some remain.
+func (s *state) revokeByProviderIdentity(by caller, hash contract.ProviderIdentityHash) (count uint64, more bool) {
 	if hash == (contract.ProviderIdentityHash{}) {
 		return 0, false
 	}
+	mayRevoke := func(slot sessionSlot) bool { return s.checkMayActOnSession(by, slot) == nil }
 	first := s.sessions.n
 	for first-s.sessions.n < MaxIdentityRevocations {
-		slot := s.sessions.findByProviderIdentity(hash)
+		slot := s.sessions.findByProviderIdentity(hash, mayRevoke)
 		if slot == 0 {
 			return count, false
 		}
@@ -94,7 +98,7 @@ func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (co
 		s.removeSession(slot, CauseProvider)
 		count += uint64(before - s.sessions.n)
 	}
-	return count, s.sessions.findByProviderIdentity(hash) != 0
+	return count, s.sessions.findByProviderIdentity(hash, mayRevoke) != 0
 }
 
 // providerIdentityIndexEntry indexes a session by provider identity. A session has one entry for its subject and one
@@ -117,14 +121,16 @@ func newProviderIdentityIndex() *btree.BTreeG[providerIdentityIndexEntry] {
 	})
 }
 
-// findByProviderIdentity returns the oldest session with an identity hash, or 0.
-func (ss *sessionTable) findByProviderIdentity(hash contract.ProviderIdentityHash) (slot sessionSlot) {
+// findByProviderIdentity returns the oldest session with an identity hash that matches, or 0.
+func (ss *sessionTable) findByProviderIdentity(
+	hash contract.ProviderIdentityHash, matches func(sessionSlot) bool,
+) (slot sessionSlot) {
 	ss.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash},
 		func(i providerIdentityIndexEntry) bool {
-			if i.hash == hash {
+			if i.hash == hash && matches(ss.order.Find(i.seq)) {
 				slot = ss.order.Find(i.seq)
 			}
-			return false
+			return i.hash == hash && slot == 0
 		})
 	return slot
 }

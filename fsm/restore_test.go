@@ -298,6 +298,9 @@ func forgeRecords(t *testing.T, data []byte) []forgery {
 		expiring(block.KnownNetworks, "key", func(m *fsmpb.ExpiringRecord) { m.Key = nil }),
 		expiring(block.UsedChallenges, "key", func(m *fsmpb.ExpiringRecord) { m.Key = nil }),
 		expiring(block.LogoutTokens, "expiry_ms", func(m *fsmpb.ExpiringRecord) { m.ExpiryMs = -1 }),
+		expiring(block.SetupLinks, "number", func(m *fsmpb.ExpiringRecord) { m.Number = 4 }),
+		expiring(block.SetupLinks, "digest", func(m *fsmpb.ExpiringRecord) { m.Digest = nil }),
+		expiring(block.SeenUsers, "expiry_ms", func(m *fsmpb.ExpiringRecord) { m.ExpiryMs = -1 }),
 	}
 }
 
@@ -307,6 +310,12 @@ func TestRestore_ErrorNamesKindFieldAndReason(t *testing.T) {
 	oneOfEach(l)
 	attempt := l.must(try("192.0.2.1", 1)).GetAttempt()
 	l.must(commandOf(&fsmpb.RefundAttempt{Attempt: attempt, Correct: true})) // makes the network known
+	l.must(issueSetupLink(&fsmpb.IssueSetupLink{
+		User: "ada", TokenHash: bytesOf(keyOf(1)), SecondFactor: true, Caller: system(),
+	}))
+	l.must(create(&fsmpb.CreateSession{
+		KeyHash: bytesOf(keyOf(1)), Id: bytesOf(idOf(1)), User: "ada", External: &fsmpb.ExternalLogin{},
+	}))
 	data := snapshotOf(t, l.m)
 
 	forged := map[block.RecordKind]bool{}

@@ -26,17 +26,19 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 	if slot != 0 {
 		owner = s.sessions.at(slot).user
 	}
-	_, err := s.authorize(c.Caller, owner)
+	by, err := s.authorize(c.Caller, owner)
 	switch {
 	case isForbidden(err) && c.Caller.OrOwner, err == nil && owner == 0:
 		// Hide the session's existence from other users.
 		return contract.ErrNoSuchSession()
 	case err != nil:
 		return err
-	default:
-		s.removeSession(slot, CauseRevoked)
-		table.SetCount(r, 1)
 	}
+	if err := s.checkMayActOnSession(by, slot); err != nil {
+		return err
+	}
+	s.removeSession(slot, CauseRevoked)
+	table.SetCount(r, 1)
 	return nil
 }
 
@@ -81,6 +83,11 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	if err != nil {
 		return err
 	}
+	if !ownOnly && !by.isAdmin() {
+		if err := s.checkMayRevokeAll(by, c.Ids); err != nil {
+			return err
+		}
+	}
 	count := uint64(0)
 	for _, id := range c.Ids {
 		slot := s.findSessionServedByNode(s.Origin, session.ID(id))
@@ -95,6 +102,20 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	return nil
 }
 
+// checkMayRevokeAll is checkMayActOnSession for the active sessions among valid IDs.
+func (s *state) checkMayRevokeAll(by caller, ids [][]byte) *session.Error {
+	for _, id := range ids {
+		slot := s.findSessionServedByNode(s.Origin, session.ID(id))
+		if slot == 0 {
+			continue
+		}
+		if err := s.checkMayActOnSession(by, slot); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // authorizeForOwnSessions authorizes a caller that acts only on its own user's sessions.
 func (s *state) authorizeForOwnSessions(a *fsmpb.Caller) (caller, *session.Error) {
 	return s.authorize(&fsmpb.Caller{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
@@ -105,8 +126,12 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		return err
 	}
 	user := s.users.find(c.User)
-	if _, err := s.authorize(c.Caller, user); err != nil {
+	by, err := s.authorize(c.Caller, user)
+	if err != nil {
 		return err
+	}
+	if !by.isAdmin() && by.user != user && s.isPrivilegedUser(user) {
+		return contract.ErrPrivilegedTarget()
 	}
 	if user == 0 {
 		table.SetCount(r, 0)

@@ -7,7 +7,9 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/fsm/internal/seal"
+	"github.com/hydrastore/hydrastore/fsm/internal/setuplink"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -39,7 +41,8 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 		return err
 	}
 	slot := s.users.find(c.User)
-	if err := s.authorizeSecondFactorChange(c, slot); err != nil {
+	by, err := s.authorizeSecondFactorChange(c, slot)
+	if err != nil {
 		return err
 	}
 	old := s.users.secondFactorsOf(slot)
@@ -48,6 +51,9 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 	if isOutdated || hasNoEffect {
 		table.SetCount(r, 0)
 		return nil
+	}
+	if old == nil && !by.isAdmin() && s.setupLinks.Steps(c.User, c.SetupTokenHash, s.ClockMS)&setuplink.SecondFactor == 0 {
+		return contract.ErrSetupLinkInvalid()
 	}
 	if c.Reason == fsmpb.PutSecondFactors_REASON_ENROLLED { // a full cluster must not block logins
 		if err := s.checkMemoryGrowth(c.Factors.SizeVT() - old.SizeVT()); err != nil {
@@ -60,6 +66,7 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 	s.replaceSecondFactors(slot, c.Factors)
 	if old == nil { // those sessions needed only the password, and could remove the factor
 		s.revokeLoginsAndSiteKeys(slot, s.exemptSessionSeq(slot, c.ExceptId))
+		s.setupLinks.Withdraw(c.User, setuplink.SecondFactor)
 	}
 	if reason != "" {
 		s.events.add(Event{Kind: EventSecondFactorChanged, User: c.User, Reason: reason})
@@ -69,26 +76,27 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 	return nil
 }
 
-// authorizeSecondFactorChange admits the user, by a session or during a login, and admins.
-func (s *state) authorizeSecondFactorChange(c *fsmpb.PutSecondFactors, slot userSlot) *session.Error {
+// authorizeSecondFactorChange admits the user, by a session or during a login, and admins. A password
+// alone gives the caller no role.
+func (s *state) authorizeSecondFactorChange(c *fsmpb.PutSecondFactors, slot userSlot) (caller, *session.Error) {
 	v := c.Caller.GetVerified()
 	if v == nil {
 		by, err := s.authorize(c.Caller, slot)
 		if err == nil && !by.isAdmin() && by.user != slot {
-			return errMissingRole()
+			return by, errMissingRole()
 		}
-		return err
+		return by, err
 	}
 	err := cmp.Or(
 		check.That("caller.verified.user", v.User == c.User, "differs from user"),
 		check.Address("caller.address", c.Caller.Address),
 	)
 	if err != nil {
-		return err
+		return caller{}, err
 	}
 	s.events.setUserActor(v.User, c.Caller.Address)
 	_, err = s.authorizePasswordLogin(slot, v.UserVersion, v.External)
-	return err
+	return caller{user: slot}, err
 }
 
 // checkSecondFactors validates f, which may be nil.

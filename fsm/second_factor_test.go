@@ -16,11 +16,16 @@ func TestPutSecondFactors_ComparesVersionAndBlocksRacingLogin(t *testing.T) {
 	put := func(expected uint64, by *fsmpb.Caller) *fsmpb.Command {
 		return putSecondFactors(&fsmpb.PutSecondFactors{
 			User: "ann", ExpectedVersion: &expected, Reason: fsmpb.PutSecondFactors_REASON_USED, Caller: by,
-			Factors: &fsmpb.SecondFactors{Passkeys: []*fsmpb.Passkey{{Id: []byte("id")}}},
+			SetupTokenHash: bytesOf(keyOf(9)),
+			Factors:        &fsmpb.SecondFactors{Passkeys: []*fsmpb.Passkey{{Id: []byte("id")}}},
 		})
 	}
 	l.wantCode(put(0, callerKey(1)), session.CodeForbidden)
 	l.wantCode(put(0, verified("ann", version+1)), session.CodeConflict)
+	l.wantCode(put(0, verified("ann", version)), session.CodeForbidden) // there is no setup link yet
+	l.must(issueSetupLink(&fsmpb.IssueSetupLink{
+		User: "ann", TokenHash: bytesOf(keyOf(9)), SecondFactor: true, Caller: system(),
+	}))
 	for range 2 {
 		expected := l.m.SecondFactors("ann").GetVersion()
 		first, second := l.must(put(expected, verified("ann", version))), l.must(put(expected, verified("ann", version)))

@@ -10,6 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/lease"
 	"github.com/hydrastore/hydrastore/fsm/internal/logouttoken"
 	"github.com/hydrastore/hydrastore/fsm/internal/seal"
+	"github.com/hydrastore/hydrastore/fsm/internal/seenuser"
+	"github.com/hydrastore/hydrastore/fsm/internal/setuplink"
 	"github.com/hydrastore/hydrastore/fsm/internal/staging"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/throttle"
@@ -27,6 +29,8 @@ type tables struct {
 	leases       *lease.Table
 	logoutTokens *logouttoken.Table
 	seals        *seal.Table
+	seenUsers    *seenuser.Table
+	setupLinks   *setuplink.Table
 	staging      *staging.Table
 	throttle     *throttle.Table
 }
@@ -43,6 +47,8 @@ func (s *state) registerTables() {
 	s.leases = table.Register(r, lease.New(env))
 	s.logoutTokens = table.Register(r, logouttoken.New(env))
 	s.seals = table.Register(r, seal.New(env, s.migration.isImportingSealKey))
+	s.seenUsers = table.Register(r, seenuser.New(env))
+	s.setupLinks = table.Register(r, setuplink.New(env))
 	s.staging = table.Register(r, staging.New(env))
 	s.throttle = table.Register(r, throttle.New(env, s.activity))
 }

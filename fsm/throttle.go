@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/throttle"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -43,14 +44,24 @@ func (s *state) resetAttempts(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.
 	if err := checkResetAttempts(c); err != nil {
 		return err
 	}
-	if _, err := s.authorize(c.Caller, 0); err != nil {
+	by, err := s.authorize(c.Caller, 0)
+	if err != nil {
 		return err
 	}
 	var count uint64
-	if c.User != "" {
-		count = s.throttle.ResetUser(c.UserHash)
-	} else {
+	switch {
+	case c.User == "" && by.isAdmin():
 		count = s.throttle.ResetAddress(c.Address)
+	case c.User == "":
+		count = s.throttle.ResetSharedCounters(c.Address)
+	case by.isAdmin():
+		count = s.throttle.ResetUser(c.UserHash)
+	case s.isPrivilegedUser(s.users.find(c.User)):
+		return contract.ErrPrivilegedTarget()
+	default:
+		if count, err = s.throttle.ResetUserRarely(c.UserHash); err != nil {
+			return err
+		}
 	}
 	table.SetCount(r, count)
 	s.events.add(Event{Kind: EventUnlocked, User: c.User, Address: parseAddress(c.Address), Count: count})

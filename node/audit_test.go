@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
@@ -407,6 +410,52 @@ func TestAudit_RateLimitsFailedLogins(t *testing.T) {
 	}
 	if reported != attempts || lines >= attempts/2 {
 		t.Errorf("%d attempts produced %d lines, which report %d", attempts, lines, reported)
+	}
+}
+
+// directoryOfAda knows one user.
+type directoryOfAda struct{}
+
+func (directoryOfAda) Name() string      { return "directory" }
+func (directoryOfAda) GrantsRoles() bool { return false }
+func (directoryOfAda) Close()            {}
+
+func (directoryOfAda) Authenticate(_ context.Context, user, password string) (auth.GrantedPermissions, error) {
+	if user != "ada" || password != "right" {
+		return auth.GrantedPermissions{}, auth.ErrRejected
+	}
+	return auth.GrantedPermissions{}, nil
+}
+
+func TestAudit_NamesDirectoryUserInFailedLogin(t *testing.T) {
+	t.Parallel()
+	dir, ctx := t.TempDir(), t.Context()
+	c := startCluster(t, 1, func(i int, c *node.Config) {
+		withAuditLog(dir, audit.AllNodes)(i, c)
+		c.Authenticators = []auth.Authenticator{directoryOfAda{}}
+	})
+	issued, err := c.nodes[0].Login(ctx, from("192.0.2.9"), session.Login{User: "ada", Password: "right"})
+	if err == nil {
+		_, err = c.nodes[0].Logout(ctx, contract.Call{Key: issued.Key}) // which removes the user's record
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, user := range []string{"ada", "a misplaced password"} {
+		if _, err := c.nodes[0].Login(ctx, from("192.0.2.9"), session.Login{User: user, Password: "wrong"}); err == nil {
+			t.Fatal("logged in")
+		}
+	}
+	c.stop(0) // waits for the reports
+	var named []string
+	for _, l := range auditLines(t, auditFile(dir, 0)) {
+		if l.Event == "login_failed" {
+			named = append(named, l.User)
+		}
+	}
+	slices.Sort(named)
+	if want := []string{"", "ada"}; !slices.Equal(named, want) {
+		t.Errorf("got failed logins of %q, want %q", named, want)
 	}
 }
 

@@ -106,6 +106,10 @@ type Config struct {
 	// Sealing configures the encryption of sealed attributes.
 	Sealing Sealing
 
+	// PasswordRules apply to new passwords.
+	PasswordRules passwordpolicy.Rules
+	// SetupPage is the URL or path that setup links open; "" = the node issues none.
+	SetupPage string
 	// Hashing sets the cost of new password hashes and how many are computed concurrently.
 	Hashing auth.HasherConfig
 
@@ -178,6 +182,7 @@ func (c Config) serviceConfig(node string, hasher *auth.Hasher, logger *slog.Log
 		MaxSubscribers: c.Limits.Subscribers,
 		Attributes:     c.Attributes, ApplicationValueBytes: c.ApplicationValueBytes,
 		Policies: c.Policies, AdminPassword: c.AdminPassword, Socket: c.Socket,
+		PasswordRules: c.PasswordRules, SetupPage: c.SetupPage,
 		Hasher: hasher, Authenticators: c.Authenticators, Throttle: c.Throttle, PlainCredentials: c.Sealing.PlainCredentials,
 		ReportFailures: c.Audit.File != "", Owner: owner, BackupKeys: c.Cluster.EncryptionKeys,
 		Monotonic: c.Clock.Monotonic, Random: c.Random, Logger: logger,
@@ -295,7 +300,7 @@ func (c Config) Validate() error {
 		return session.Invalid("webhook", "%v", err)
 	}
 	if c.AdminPassword != "" {
-		return passwordpolicy.Validate(c.AdminPassword)
+		return c.PasswordRules.Validate(c.AdminPassword)
 	}
 	return nil
 }

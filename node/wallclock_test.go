@@ -19,6 +19,7 @@ import (
 func startClusterWithWrongClocks(t *testing.T, wrong time.Duration, setup func(int, *node.Config)) *testCluster {
 	started := map[int]bool{}
 	return startCluster(t, 3, func(i int, config *node.Config) {
+		config.SetupPage = nodetest.SetupPage
 		if !started[i] {
 			config.Clock.(*fakeClock).setWallError(wrong)
 		}

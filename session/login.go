@@ -71,6 +71,8 @@ type SecondFactorProof struct {
 	// Passkey is the JSON form of the PublicKeyCredential that the browser returned for the prompt.
 	Passkey string
 	Label   string // of a passkey that is being enrolled; see Login.Label
+	// SetupLink is the token of a setup link. If that allows a first factor, the login at a site prompts for it.
+	SetupLink string
 }
 
 // FieldCode is the Error.Field of a login or reauthentication whose second factor is missing or wrong.

@@ -101,6 +101,8 @@ func TestMappings_KeepEveryField(t *testing.T) {
 	roundTrip(t, apiv1.Delegation.ToDomain, apiv1.FromDelegationRequest)
 	roundTrip(t, apiv1.IdentityLogout.ToDomain, apiv1.IdentityLogoutFor)
 	roundTrip(t, apiv1.NewUser.ToDomain, apiv1.FromNewUser)
+	roundTrip(t, withoutMeta(apiv1.SetupLink.ToDomain), apiv1.FromSetupLink)
+	roundTrip(t, apiv1.SetupSteps.ToDomain, apiv1.FromSetupSteps)
 	roundTrip(t, apiv1.UserChange.ToDomain, apiv1.FromUserChange)
 	roundTrip(t, apiv1.PolicySettings.ToDomain, apiv1.FromPolicyChange)
 	roundTrip(t, apiv1.LimitsChange.ToDomain, apiv1.FromLimitsChange)

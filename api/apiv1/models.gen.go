@@ -917,7 +917,7 @@ type NewUser struct {
 	// MD5Login See UserChange.
 	MD5Login bool `json:"md5_login,omitempty,omitzero"`
 
-	// Password At least 8 characters and at most 1,024 bytes. If omitted, only trusted logins are possible.
+	// Password At least 8 characters and at most 1,024 bytes. If omitted, a setup link can set it.
 	Password string `json:"password,omitempty,omitzero"`
 
 	// Policies At most 16. If omitted or empty, `default` and the policies of all protocols.
@@ -1225,8 +1225,8 @@ type Revoked struct {
 
 // Role `user` manages its own sessions. `service` creates and validates sessions for users, under the service's own
 // policies. `readonly` reads sessions, users, policies, applications and the cluster's status. `helpdesk` includes
-// `readonly`, revokes any session and resets the login throttle. `backup` downloads backups. `admin` has all
-// permissions.
+// `readonly`, and revokes the sessions of ordinary users and unlocks them. `backup` downloads backups. `admin` has
+// all permissions; its changes need a permanent key or a login within 15 minutes, or get 401 `reauthenticate`.
 type Role = session.Role
 
 // SealedAttributes Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
@@ -1349,6 +1349,26 @@ type SessionPatterns = []string
 // SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
 // covers. Absent if it covers the whole cluster.
 type SessionsNode = string
+
+// SetupLink defines model for SetupLink.
+type SetupLink struct {
+	ExpiresAt    Timestamp `json:"expires_at"`
+	Password     bool      `json:"password"`
+	SecondFactor bool      `json:"second_factor"`
+
+	// URL A secret. Without a login host it is only a path, which works at every site with login pages.
+	URL  string `json:"url"`
+	User string `json:"user"`
+}
+
+// SetupSteps At least one field must be true.
+type SetupSteps struct {
+	// Password The user chooses a new password.
+	Password bool `json:"password,omitempty,omitzero"`
+
+	// SecondFactor The user enrolls the first second factor.
+	SecondFactor bool `json:"second_factor,omitempty,omitzero"`
+}
 
 // ShedRequests The requests of one application or user that a node rejected because they exceeded their share. Both names are
 // absent for clients without a key and for the node's own writes.
@@ -2198,3 +2218,6 @@ type UpdateUserJSONRequestBody = UserChange
 
 // UpdateUserApplicationMergePatchPlusJSONRequestBody defines body for UpdateUser for application/merge-patch+json ContentType.
 type UpdateUserApplicationMergePatchPlusJSONRequestBody = UserChange
+
+// IssueSetupLinkJSONRequestBody defines body for IssueSetupLink for application/json ContentType.
+type IssueSetupLinkJSONRequestBody = SetupSteps

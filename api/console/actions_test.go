@@ -166,6 +166,35 @@ func TestUsers_UnlockAndResetSecondFactors(t *testing.T) {
 	h.wantLogin("ada", password, "")
 }
 
+func TestUsers_HelpDeskSeesNoControlsForAdmin(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, nodetest.Options{})
+	h.addUser("desk", session.RoleHelpDesk)
+	h.addUser("boss", session.RoleAdmin)
+	h.browserOf("boss")
+	for viewer, want := range map[*browser]bool{h.browserOf("desk"): false, h.admin(): true} {
+		page := viewer.get("/user?name=boss").text
+		for _, link := range []string{"/user/unlock?", "/end?user=", "/end?session="} {
+			if strings.Contains(page, link) != want {
+				t.Errorf("got a link to %s: %v, want %v", link, !want, want)
+			}
+		}
+	}
+}
+
+func TestUsers_SetupLink(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, nodetest.Options{})
+	p := h.admin().submit("/user?name=ada", "Setup link", url.Values{"steps": {"password"}})
+	p.want(t, http.StatusOK, "Setup link for ada", "There is no login host")
+	_, token, _ := strings.Cut(p.text, nodetest.SetupPage+"?link=")
+	token, _, _ = strings.Cut(token, "&")
+	steps, err := h.service.CheckSetupLink(t.Context(), contract.SetupToken{User: "ada", Token: token})
+	if want := (session.SetupSteps{Password: true}); err != nil || steps != want {
+		t.Errorf("the link allows %+v, %v; want %+v", steps, err, want)
+	}
+}
+
 func TestForms_KeepInputButNoPasswordAfterError(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
@@ -301,7 +330,7 @@ func TestConsole_ShowsOnlyUsableControls(t *testing.T) {
 		session.RoleHelpDesk: "/application/find /end /user/unlock",
 		session.RoleAdmin: "/application/add /application/delete /application/edit /application/find /application/key " +
 			"/end /group/add /group/remove /policy /policy/add /user/add /user/delete /user/disable /user/edit " +
-			"/user/password /user/reset-factors /user/unlock",
+			"/user/link /user/password /user/reset-factors /user/unlock",
 	} {
 		h.addUser(string(role), role)
 		b, seen, forms := h.browserOf(string(role)), map[string]bool{}, map[string]bool{}

@@ -117,7 +117,7 @@ func New(service Service, providers ...*idp.Client) (protocol.Protocol, error) {
 		{name: "cluster", path: Path + "/cluster", show: c.showCluster, noQuorum: true},
 	}
 	p := protocol.Protocol{Name: protocol.ConsoleName, Operations: []string{pageLogin, pageLogout}}
-	names := []string{pageLogin, pageProblem, pageContinue, pageForm, pageKey, pageLookup}
+	names := []string{pageLogin, pageProblem, pageContinue, pageForm, pageKey, pageLink, pageLookup}
 	for _, one := range pages {
 		names = append(names, one.name)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/internal/agent"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -39,6 +40,9 @@ func newSessionRow(s session.Session, req *adminRequest, now time.Time) sessionR
 	}
 	r.Site, _ = s.Audience.Site()
 	r.ApplicationKey, r.Revocable = s.Audience == session.AudienceRedis, req.can(req.scopeToRevoke(s.User))
+	if r.ApplicationKey && s.Application == "" { // its account has role service
+		r.Revocable = req.can(contract.ScopeAdmin)
+	}
 	if s.Anonymous {
 		r.User = ""
 	}

@@ -17,6 +17,7 @@ type userView struct {
 	// IsApplication marks the service account of an application, and IsAppUser a user of an application.
 	IsApplication, IsAppUser bool
 	Revocable                bool // the admin's roles allow to revoke the user's sessions
+	Unlockable               bool // and to unlock the user
 	Ended                    int
 	userSessionRows
 	History historyView
@@ -37,6 +38,7 @@ func (c *console) showUser(ctx context.Context, req *adminRequest) (any, error) 
 	}
 	view := userView{
 		Name: name, IsAppUser: username.IsAppUser(name), Revocable: req.can(req.scopeToRevoke(name)), Ended: req.ended(),
+		Unlockable: req.can(contract.ScopeRevoke),
 	}
 	if view.userSessionRows, err = c.loadUserSessions(ctx, req, name); err != nil {
 		return nil, err
@@ -47,7 +49,23 @@ func (c *console) showUser(ctx context.Context, req *adminRequest) (any, error) 
 		}
 	}
 	err = c.loadAccount(ctx, req, &view)
+	isPrivileged := view.Account != nil && contract.GainsRights(nil, view.Account.Roles)
+	if isPrivileged && !req.can(contract.ScopeAdmin) {
+		view.Unlockable = false
+		if name != req.admin.User {
+			view.hideRevocation()
+		}
+	}
 	return view, err
+}
+
+func (v *userView) hideRevocation() {
+	v.Revocable = false
+	for _, rows := range [][]sessionRow{v.Sessions, v.Keys} {
+		for i := range rows {
+			rows[i].Revocable = false
+		}
+	}
 }
 
 // loadAccount loads the user's second factors and account, if any, into the view.

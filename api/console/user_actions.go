@@ -16,6 +16,7 @@ func (c *console) userActions() []action {
 		{"/user/add", contract.ScopeAdmin, c.addUserForm, c.addUser},
 		{"/user/edit", contract.ScopeAdmin, c.editUserForm, c.editUser},
 		{"/user/password", contract.ScopeAdmin, passwordForm, c.setPassword},
+		{"/user/link", contract.ScopeAdmin, setupLinkForm, c.issueSetupLink},
 		{"/user/disable", contract.ScopeAdmin, confirmForUser("Disable", "", true,
 			"All sessions of the user are revoked, including permanent ones.",
 			"The user cannot log in until you enable the account again.",
@@ -28,7 +29,7 @@ func (c *console) userActions() []action {
 		), c.unlockUser},
 		{"/user/reset-factors", contract.ScopeAdmin, confirmForUser("Reset", "the second factors of ", true,
 			"All passkeys, the authenticator app and the recovery codes are removed.",
-			"The user then logs in with the password alone, or must enroll again. Verify the user's identity first.",
+			"A new factor needs a setup link. Verify the user's identity first.",
 		), c.resetSecondFactors},
 		{"/user/delete", contract.ScopeAdmin, confirmForUser("Delete", "", true,
 			"The account, its groups and its second factors are deleted, and all its sessions are revoked.",
@@ -95,7 +96,7 @@ func (c *console) addUserForm(ctx context.Context, req *adminRequest) (formView,
 		{Name: "user", Label: "User name", Required: true},
 		{
 			Name: "password", Label: "Password", Type: "password", Autocomplete: "new-password",
-			Hint: "Leave it empty for a user of a directory.",
+			Hint: "Leave it empty for a user of a directory, or to send the user a setup link next.",
 		},
 	}, shared...)}, err
 }

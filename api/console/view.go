@@ -12,15 +12,15 @@ type templateData struct {
 	Admin  string // the logged-in admin; "" = none or unknown
 	Here   string // URL of the page, for forms that return to it
 	Notice string // the result of the action that led to this page
-	// CanChange and CanUnlock report whether the page shows the controls that need ScopeAdmin and ScopeRevoke.
-	CanChange, CanUnlock bool
-	Data                 any
+	// CanChange reports whether the page shows the controls that need ScopeAdmin.
+	CanChange bool
+	Data      any
 }
 
 func (req *adminRequest) templateData(page string, data any) templateData {
 	return templateData{
 		Page: page, Admin: req.admin.User, Here: req.pageURL, Notice: notice(req.form.Get("done")).text(),
-		CanChange: req.can(contract.ScopeAdmin), CanUnlock: req.can(contract.ScopeRevoke), Data: data,
+		CanChange: req.can(contract.ScopeAdmin), Data: data,
 	}
 }
 
@@ -36,7 +36,8 @@ func (d templateData) Navigation() (links []navigationLink) {
 		title, path string
 		pages       []string // the entry's own page first
 	}{
-		{"Sessions", "", []string{"sessions", "session", "end"}}, {"Users", "/users", []string{"users", "user"}},
+		{"Sessions", "", []string{"sessions", "session", "end"}},
+		{"Users", "/users", []string{"users", "user", pageLink}},
 		{"Groups", "/groups", []string{"groups", "group"}},
 		{"Applications", "/applications", []string{"applications", "application", pageKey, pageLookup}},
 		{"Policies", "/policies", []string{"policies", "policy"}}, {"Activity", "/activity", []string{"activity"}},

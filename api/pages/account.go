@@ -69,7 +69,7 @@ func (p *pageHandler) changePassword(
 	ctx context.Context, c contract.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
 	change := session.UserChange{CurrentPassword: new(form.Get("current")), Password: new(form.Get("password"))}
-	var err error = session.Invalid(problemRepeatedPassword, "the two new passwords differ")
+	err := errPasswordsDiffer()
 	if form.Get("repeated") == *change.Password {
 		_, err = p.service.UpdateUser(ctx, c, current.User, change)
 	}
@@ -77,13 +77,23 @@ func (p *pageHandler) changePassword(
 		return redirect(pagePassword, p.paths.Password+"?changed"), nil
 	}
 	v := p.passwordView(current)
+	v.Problem = passwordChangeProblem(err)
+	return protocol.Response{}, &pageError{view: v, err: err}
+}
+
+func errPasswordsDiffer() error {
+	return session.Invalid(problemRepeatedPassword, "the two new passwords differ")
+}
+
+// passwordChangeProblem returns the view of an error about a field of a form that sets a password, or nil.
+func passwordChangeProblem(err error) *errorView {
 	if rejected, ok := errors.AsType[*session.Error](err); ok {
 		switch rejected.Field {
 		case problemRepeatedPassword, problemCurrentPassword:
-			v.Problem = &errorView{Code: rejected.Field}
+			return &errorView{Code: rejected.Field}
 		case "password":
-			v.Problem = &errorView{Code: problemNewPassword, Detail: rejected.Message}
+			return &errorView{Code: problemNewPassword, Detail: rejected.Message}
 		}
 	}
-	return protocol.Response{}, &pageError{view: v, err: err}
+	return nil
 }

@@ -25,6 +25,7 @@ type promptView struct {
 func secondFactorProof(form url.Values) session.SecondFactorProof {
 	return session.SecondFactorProof{
 		Token: form.Get("token"), Code: form.Get("code"), Passkey: form.Get("passkey"), Label: form.Get("label"),
+		SetupLink: form.Get("link"),
 	}
 }
 
@@ -98,7 +99,7 @@ func (p *pageHandler) changeFactors(
 	case form.Has("recovery"):
 		codes, err = p.service.ReplaceRecoveryCodes(ctx, c)
 	default:
-		codes, err = p.service.FinishEnrollment(ctx, c, secondFactorProof(form))
+		err = p.service.FinishEnrollment(ctx, c, secondFactorProof(form))
 	}
 	switch {
 	case len(codes) > 0:

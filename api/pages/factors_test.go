@@ -1,6 +1,7 @@
 package pages_test
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -51,11 +52,17 @@ func TestFactorsPage_EnrollsAndRemovesApp(t *testing.T) {
 	h := newFactorsFixture(t)
 	b := h.browser()
 	b.logIn("ada")
-	prompt := b.get(factorsPage + "?add")
+	b.get(factorsPage+"?add").want(t, http.StatusForbidden, "needs a setup link")
+	form := b.get(h.setupLink("ada", session.SetupSteps{SecondFactor: true})).setupForm(t, password)
+	prompt := b.post(nodetest.SetupPage, form)
+	first := nodetest.TOTPCode(prompt.codes(t)[0], h.service.Now())
+	recovery := b.post(loginPage, prompt.answer(t, first)).codes(t)
+
+	prompt = b.get(factorsPage + "?add")
 	secret := prompt.codes(t)[0]
 	wrong := b.post(factorsPage, prompt.answer(t, "wrong"))
 	wrong.want(t, http.StatusUnauthorized, "incorrect or already used", secret)
-	recovery := b.post(factorsPage, wrong.answer(t, nodetest.TOTPCode(secret, h.service.Now()))).codes(t)
+	b.post(factorsPage, wrong.answer(t, nodetest.TOTPCode(secret, h.service.Now()))).wantRedirect(t, factorsPage)
 	list := b.get(factorsPage)
 	list.want(t, http.StatusOK, "Authenticator app", "Unused codes: 10.")
 	wantSafe(t, "list", list)
@@ -82,6 +89,8 @@ func TestLogin_EnrollsRequiredFactor(t *testing.T) {
 	b, form := h.browser(), login("ada", password)
 	form.Set("return_to", "/wiki")
 	form.Set("remember", "on")
+	b.post(loginPage, form).want(t, http.StatusUnauthorized, "Ask your administrator for a setup link")
+	form.Set("link", nodetest.SetupToken(t, h.service, "ada", session.SetupSteps{SecondFactor: true}).Token)
 	prompt, racing := b.post(loginPage, form), b.post(loginPage, form)
 	if b.cookie != "" || strings.Contains(prompt.text, password) {
 		t.Fatal("the prompt sets a cookie or contains the password")
@@ -105,12 +114,53 @@ func TestLogin_EnrollsRequiredFactor(t *testing.T) {
 	b.post(loginPage, prompt.answer(t, recovery.codes(t)[0])).wantRedirect(t, "/wiki")
 }
 
-func TestFactorsPage_ExplainsMissingPassphrase(t *testing.T) {
+// setupLink returns the path and query of a new link.
+func (h *fixture) setupLink(user string, steps session.SetupSteps) string {
+	h.t.Helper()
+	link, err := h.service.IssueSetupLink(h.t.Context(), contract.Call{Operator: true}, user, steps)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return link.URL
+}
+
+// setupForm returns the form of the setup page, with typed in its password fields.
+func (p page) setupForm(t *testing.T, typed string) url.Values {
+	t.Helper()
+	wantSafe(t, "setup", p)
+	wantAccessible(t, "setup", p)
+	form := url.Values{}
+	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "input" }) {
+		form.Set(attribute(n, "name"), cmp.Or(attribute(n, "value"), typed))
+	}
+	return form
+}
+
+func TestSetupPage_SetsPasswordOnce(t *testing.T) {
 	t.Parallel()
+	const chosen = "a password that ada chose"
 	h := newFixture(t, "")
-	b := h.browser()
-	b.logIn("ada")
-	b.get(factorsPage+"?add").want(t, http.StatusForbidden, "encryption.passphrase")
+	b, link := h.browser(), h.setupLink("ada", session.SetupSteps{Password: true})
+	b.post(nodetest.SetupPage, b.get(link).setupForm(t, "Winter2026!")).want(t, http.StatusBadRequest, "most common")
+	form := b.get(link).setupForm(t, chosen)
+	form.Set("repeated", "something else")
+	b.post(nodetest.SetupPage, form).want(t, http.StatusBadRequest, "differ")
+	form.Set("repeated", chosen)
+	b.post(nodetest.SetupPage, form).wantRedirect(t, "/")
+
+	b.get(link).want(t, http.StatusForbidden, "already used")
+	b.post(nodetest.SetupPage, form).want(t, http.StatusForbidden, "already used")
+	h.browser().post(loginPage, login("ada", password)).want(t, http.StatusUnauthorized, "incorrect")
+	h.browser().post(loginPage, login("ada", chosen)).wantRedirect(t, "/")
+}
+
+func TestSetupPage_EnrollsRequiredFactorAfterPassword(t *testing.T) {
+	t.Parallel()
+	h := newFactorsFixture(t)
 	h.changePolicy(session.PolicyChange{SecondFactorRequired: new(true)})
-	h.browser().post(loginPage, login("ada", password)).want(t, http.StatusForbidden, "encryption.passphrase")
+	b := h.browser()
+	form := b.get(h.setupLink("ada", session.SetupSteps{Password: true})).setupForm(t, "a password that ada chose")
+	prompt := b.post(nodetest.SetupPage, form)
+	b.post(loginPage, prompt.answer(t, nodetest.TOTPCode(prompt.codes(t)[0], h.service.Now()))).
+		want(t, http.StatusOK, "Save your recovery codes")
 }

@@ -62,9 +62,11 @@ type Service interface {
 	UpdateUser(context.Context, contract.Call, string, session.UserChange) (session.UserResult, error)
 	ListSecondFactors(context.Context, contract.Call) (contract.SecondFactorList, error)
 	BeginEnrollment(context.Context, contract.Call) (*contract.SecondFactorPrompt, error)
-	FinishEnrollment(context.Context, contract.Call, session.SecondFactorProof) (recoveryCodes []string, err error)
+	FinishEnrollment(context.Context, contract.Call, session.SecondFactorProof) error
 	RemoveSecondFactor(ctx context.Context, c contract.Call, id string) error
 	ReplaceRecoveryCodes(context.Context, contract.Call) ([]string, error)
+	CheckSetupLink(context.Context, contract.SetupToken) (session.SetupSteps, error)
+	SetPasswordByLink(ctx context.Context, c contract.Call, link contract.SetupToken, password string) error
 	Ready(local bool) error
 }
 
@@ -83,13 +85,13 @@ type pageHandler struct {
 }
 
 // pagePaths holds the URL paths of the pages.
-type pagePaths struct{ Login, Logout, Devices, Password, Factors, Forbidden, Handoff, Redeem, User string }
+type pagePaths struct{ Login, Logout, Devices, Password, Factors, Setup, Forbidden, Handoff, Redeem, User string }
 
 func pathsWithPrefix(prefix string) pagePaths {
 	prefix = strings.TrimSuffix(prefix, "/")
 	return pagePaths{
 		Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices", Forbidden: prefix + "/forbidden",
-		Password: prefix + "/password", Factors: prefix + "/second-factors",
+		Password: prefix + "/password", Factors: prefix + "/second-factors", Setup: prefix + "/setup",
 		Handoff: prefix + "/handoff", Redeem: prefix + "/redeem", User: prefix + "/user",
 	}
 }
@@ -137,7 +139,7 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		Name: Name, PerSite: true,
 		Operations: []string{
 			pageLogin, pageLogout, pageDevices, pageForbidden, pagePassword, pageHandoff,
-			pageFactors, pagePrompt, pageRecoveryCodes, pageSiteKey, pageUser,
+			pageFactors, pagePrompt, pageRecoveryCodes, pageSiteKey, pageUser, pageSetup,
 		},
 		Routes: []protocol.Route{
 			route(p.paths.Login, p.showLogin, p.atRegisteredSite(p.showLogin, p.logIn)),
@@ -145,6 +147,8 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 			accountRoute(p.paths.Devices, p.showDevicesPage, p.changeDevices),
 			accountRoute(p.paths.Password, p.showPasswordPage, p.changePassword),
 			accountRoute(p.paths.Factors, p.showFactorsPage, p.changeFactors),
+			route(p.paths.Setup, p.atRegisteredSite(p.showLogin, p.showSetupPage),
+				p.atRegisteredSite(p.showLogin, p.completeSetup)),
 			route(p.paths.Handoff, p.issueCode, nil),
 			route(p.paths.Redeem, p.redeemCode, nil),
 			route(p.paths.Forbidden, p.showForbidden, p.showForbidden),

@@ -17,6 +17,7 @@ func templateValidationViews() (all []pageView) {
 		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
 		problemUnknownSite, problemHandoff, problemCurrentPassword, problemRepeatedPassword, problemNewPassword,
 		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin, contract.FieldSiteKey,
+		contract.FieldEnrollment, contract.FieldSetupLink,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}
@@ -24,7 +25,7 @@ func templateValidationViews() (all []pageView) {
 		{ID: "id", Label: "key"}}}
 	for _, page := range []string{
 		pageLogin, pageLogout, pageDevices, pageForbidden, pageMessage,
-		pagePassword, pagePrompt, pageFactors, pageRecoveryCodes, pageSiteKey,
+		pagePassword, pagePrompt, pageFactors, pageRecoveryCodes, pageSiteKey, pageSetup,
 	} {
 		for _, code := range append(providerProblems(), codes...) {
 			for _, loggedIn := range []bool{false, true} {
@@ -40,6 +41,7 @@ func templateValidationViews() (all []pageView) {
 				if code != "" {
 					v.Problem = &errorView{Code: code, Wait: roundedDuration{Seconds: 1}}
 				}
+				v.Setup.SetupSteps = session.SetupSteps{Password: loggedIn, SecondFactor: code == ""}
 				v.Prompt.Enroll = loggedIn
 				v.Prompt.LoggedIn = loggedIn
 				v.Prompt.HasTOTP = code == ""

@@ -28,6 +28,7 @@ const (
 	pageFactors       = "factors"
 	pagePrompt        = "prompt" // asks for an enrolled or a new second factor
 	pageRecoveryCodes = "recovery"
+	pageSetup         = "setup" // opened by a setup link
 )
 
 // pageView is the data passed to the templates.
@@ -58,6 +59,7 @@ type pageView struct {
 	Factors       contract.SecondFactorList
 	RecoveryCodes []string
 	SiteKey       siteKeyView
+	Setup         setupView
 
 	Devices, Programs []deviceRow
 	More              bool // the lists are truncated
@@ -109,7 +111,8 @@ func newErrorView(publicErr *session.Error) *errorView {
 		return p
 	}
 	switch publicErr.Field {
-	case session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin:
+	case session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldEnrollment,
+		contract.FieldSetupLink, contract.FieldPin:
 		return &errorView{Code: publicErr.Field, Detail: publicErr.Message}
 	}
 	switch publicErr.Code {

@@ -978,6 +978,20 @@ func (h *Handler) serveListUserSessions(c echo.Context) error {
 	return h.listUserSessions(c, call, user, p)
 }
 
+// serveIssueSetupLink binds the parameters of POST /v1/users/{user}/setup_link and calls its handler.
+func (h *Handler) serveIssueSetupLink(c echo.Context) error {
+	b := bind(c)
+	user := b.path("user")
+	if b.err != nil {
+		return b.err
+	}
+	call, err := h.call(c)
+	if err != nil {
+		return err
+	}
+	return h.issueSetupLink(c, call, user)
+}
+
 // registerOperations adds a route for each operation. Every GET route also serves HEAD (RFC 9110, 9.1).
 func (h *Handler) registerOperations(e *echo.Echo) {
 	e.HEAD("/", h.serveIndex)
@@ -1064,6 +1078,7 @@ func (h *Handler) registerOperations(e *echo.Echo) {
 	e.DELETE("/v1/users/:user/sessions", h.serveRevokeUserSessions)
 	e.HEAD("/v1/users/:user/sessions", h.serveListUserSessions)
 	e.GET("/v1/users/:user/sessions", h.serveListUserSessions)
+	e.POST("/v1/users/:user/setup_link", h.serveIssueSetupLink)
 }
 
 // TakesBody reports whether a request may have a body. route is the path as Echo has registered it. An unknown route

@@ -64,6 +64,18 @@ func (h *Handler) deleteUser(c echo.Context, call contract.Call, name string) er
 	return writeNoContent(c, &call, meta)
 }
 
+func (h *Handler) issueSetupLink(c echo.Context, call contract.Call, name string) error {
+	body, err := readJSON[apiv1.SetupSteps](h, c, call)
+	if err != nil {
+		return err
+	}
+	link, err := h.Service.IssueSetupLink(c.Request().Context(), call, name, body.ToDomain())
+	if err != nil {
+		return err
+	}
+	return h.writeOK(c, &call, link.ResponseMeta, apiv1.FromSetupLink(link))
+}
+
 func (h *Handler) resetSecondFactors(c echo.Context, call contract.Call, name string) error {
 	meta, err := h.Service.ResetSecondFactors(c.Request().Context(), call, name)
 	if err != nil {

@@ -26,12 +26,18 @@ const (
 	SubnetAttemptsFactor = 3
 	// maximum number of client networks remembered as having had a successful login
 	MaxKnownNetworks     = 1_000_000
-	KnownNetworkLifetime = 30 * 24 * time.Hour       // after the last login, in replicated time
-	ChallengeLifetime    = time.Minute               // of a login challenge, in replicated time
-	MaxUsedChallenges    = 100_000                   // remembered at once, in the cluster
-	MaxSessions          = 1 << 25                   // per cluster; also the highest configurable session limit
-	MaxSessionsPerOwner  = 10_000                    // the highest limit on one user's or one address's sessions
-	MaxTimeout           = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
+	KnownNetworkLifetime = 30 * 24 * time.Hour // after the last login, in replicated time
+	// UnlockInterval is how often a caller who is no admin can reset the login throttle of one user.
+	UnlockInterval = 30 * time.Minute
+	// SeenUserLifetime is how long after a login the audit log names a directory's user in failed logins.
+	SeenUserLifetime = 365 * 24 * time.Hour
+	MaxSeenUsers     = 100_000
+
+	ChallengeLifetime   = time.Minute               // of a login challenge, in replicated time
+	MaxUsedChallenges   = 100_000                   // remembered at once, in the cluster
+	MaxSessions         = 1 << 25                   // per cluster; also the highest configurable session limit
+	MaxSessionsPerOwner = 10_000                    // the highest limit on one user's or one address's sessions
+	MaxTimeout          = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
 	// MaxSessionKeyTTL is what a longer TTL of a session key is shortened to. It fits a time.Duration, and exceeds the
 	// 2^32 seconds that libraries use for "never".
 	MaxSessionKeyTTL = 200 * 365 * 24 * time.Hour

@@ -165,3 +165,22 @@ func ErrCallerUnauthenticated() *session.Error {
 func ErrWrongCredentials() *session.Error {
 	return &session.Error{Code: session.CodeUnauthenticated, Message: "the user name or password is not right"}
 }
+
+// ErrRecentLoginRequired rejects an administrative change with the key of a login that is older than RecentLogin.
+func ErrRecentLoginRequired() *session.Error {
+	return &session.Error{Code: session.CodeReauthenticate, Message: fmt.Sprintf(
+		"this change needs a login within the last %.0f minutes: log in again, or POST /v1/session/reauthenticate; "+
+			"automation needs a permanent key", RecentLogin.Minutes())}
+}
+
+// ErrPrivilegedTarget rejects a caller who is no admin, and would act on a privileged user.
+func ErrPrivilegedTarget() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "user",
+		Message: "only an admin may revoke the sessions of, or unlock, a user who has any role other than user"}
+}
+
+// ErrUnlockedRecently rejects a second unlock of a user within UnlockInterval.
+func ErrUnlockedRecently(wait time.Duration) *session.Error {
+	return &session.Error{Code: session.CodeThrottled, Field: "user", RetryAfter: wait,
+		Message: "this user was unlocked a short time ago: wait, or ask an admin"}
+}

@@ -23,7 +23,8 @@ func AuditEventKinds() []session.EventKind {
 		"login", "login_repeated", "login_failed", "login_after_revoke", "key_rotated", "device_bound", "key_rejected",
 		"reauthenticated", "session_ended", "user_sessions_revoked", "user_created", "user_changed", "user_deleted",
 		"policy_created", "policy_changed", "policy_deleted", "application_created", "application_changed",
-		"application_deleted", "limits_changed", "unlocked", "second_factor_changed", "format_level_raised",
+		"application_deleted", "limits_changed", "unlocked", "second_factor_changed", "setup_link_issued",
+		"format_level_raised",
 		"backup_started", "import_begun", "user_imported", "session_imported", "import_finished", "import_dropped",
 		"cluster_closed", "cluster_moved", "cluster_opened", "write_suppressed", "anonymous_session_evicted", "gap",
 	}

@@ -21,7 +21,7 @@ const (
 	ScopeActForUsers
 	// ScopeRead allows to read all sessions, users, policies, applications, events and the cluster's status.
 	ScopeRead
-	// ScopeRevoke allows to revoke any session, and to reset the login throttle.
+	// ScopeRevoke allows to revoke sessions and to reset the login throttle. For privileged users, it needs role admin.
 	ScopeRevoke
 	// ScopeBackup allows to download a backup.
 	ScopeBackup
@@ -37,8 +37,8 @@ const (
 	allScopes  = userScopes | ScopeActForUsers | AdminScopes
 )
 
-// RecentLogin is how long after an authentication a browser may use SensitiveScopes. It equals the idle timeout of
-// NIST SP 800-63B at AAL3.
+// RecentLogin is how long after an authentication a browser may use SensitiveScopes, and a key that is not permanent
+// ScopeAdmin. It equals the idle timeout of NIST SP 800-63B at AAL3.
 const RecentLogin = 15 * time.Minute
 
 // Has reports whether s includes all of needed.

@@ -16,8 +16,8 @@ const (
 	FactorTOTP = "totp"
 )
 
-// SecondFactorPrompt asks a user to present or to enroll a second factor. It is the cause of ErrSecondFactorRequired,
-// ErrEnrollmentRequired and ErrWrongSecondFactor, where errors.As finds it.
+// SecondFactorPrompt asks a user to present or to enroll a second factor. It is the cause of ErrSecondFactorRequired
+// and ErrWrongSecondFactor, where errors.As finds it.
 type SecondFactorPrompt struct {
 	// Token continues the login or enrollment at any node, once, at the same site and within PendingLoginLifetime. It is
 	// not a key. It and the fields below Roles are set only for calls at a site.
@@ -52,6 +52,7 @@ type SecondFactorList struct {
 // The Error.Field values of errors about second factors, besides session.FieldCode.
 const (
 	FieldPendingLogin = "pending_login" // see ErrPendingLoginExpired
+	FieldEnrollment   = "enrollment"    // see ErrEnrollmentRequired
 	FieldSecondFactor = "second_factor" // the message suits the user
 )
 
@@ -63,8 +64,9 @@ func ErrSecondFactorRequired() *session.Error {
 
 // ErrEnrollmentRequired rejects a correct password of a user who needs a second factor and has none.
 func ErrEnrollmentRequired() *session.Error {
-	return &session.Error{Code: session.CodeUnauthenticated, Field: session.FieldCode,
-		Message: "a policy requires a second factor, and this user has none: enroll one on the login page of a site"}
+	return &session.Error{Code: session.CodeUnauthenticated, Field: FieldEnrollment,
+		Message: "a policy requires a second factor, and this user has none: an admin can issue a link that enrolls one, " +
+			"with: hydrastore user link NAME --second-factor"}
 }
 
 // ErrWrongSecondFactor rejects a code or passkey that is wrong or already used.

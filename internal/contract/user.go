@@ -58,6 +58,8 @@ type Users interface {
 	DeleteUser(ctx context.Context, c Call, name string) (session.ResponseMeta, error)
 	// ResetSecondFactors removes all second factors of a user. CodeNotFound: the user has none.
 	ResetSecondFactors(ctx context.Context, c Call, name string) (session.ResponseMeta, error)
+	// IssueSetupLink returns a one-time link with which a user sets a password or enrolls the first second factor.
+	IssueSetupLink(ctx context.Context, c Call, name string, steps session.SetupSteps) (session.SetupLink, error)
 	// Unlock resets the counters of wrong passwords, so that throttled logins are accepted again at once.
 	Unlock(ctx context.Context, c Call, w session.UnlockRequest) (session.UnlockResult, error)
 }

@@ -20,16 +20,23 @@ func Prepare(typed string) (prepared string, ok bool) {
 	return prepared, true
 }
 
-// ValidateForUser is Validate that also rejects the user's name. The error never contains the password.
-func ValidateForUser(user, password string) error {
-	if err := Validate(password); err != nil {
+// Rules are the rules for new passwords. The zero value has the built-in ones.
+type Rules struct {
+	MinLength int      // in characters; never less than session.MinPasswordRunes
+	Denied    DenyList // in addition to the common passwords and context words
+}
+
+// ValidateForUser is Validate that also rejects variants of the user's name. The error never contains the password.
+func (r Rules) ValidateForUser(user, password string) error {
+	if err := r.Validate(password); err != nil {
 		return err
 	}
 	name, err := username.Fold(user)
 	if err != nil {
 		return err
 	}
-	if same, err := username.Fold(password); err == nil && same == name {
+	folded, _ := username.Fold(password) // "" if it is no valid name
+	if word := stem(password); folded == name || (word != "" && word == stem(name)) {
 		return session.Invalid("password", "the password must differ from the user's own name: choose another password")
 	}
 	return nil
@@ -37,23 +44,25 @@ func ValidateForUser(user, password string) error {
 
 // Validate checks a new password against the rules that do not depend on the user. The error never contains the
 // password.
-func Validate(password string) error {
+func (r Rules) Validate(password string) error {
+	minLength := max(r.MinLength, session.MinPasswordRunes)
 	prepared, ok := Prepare(password)
 	switch {
 	case len(password) > session.MaxPasswordBytes:
 		return session.TooLarge("password", "a password has at most %d bytes", session.MaxPasswordBytes)
 	case !utf8.ValidString(password):
 		return session.Invalid("password", "a password must be valid UTF-8")
-	case utf8.RuneCountInString(prepared) < session.MinPasswordRunes:
-		return session.Invalid("password", "a password has at least %d characters", session.MinPasswordRunes)
+	case utf8.RuneCountInString(prepared) < minLength:
+		return session.Invalid("password", "a password has at least %d characters", minLength)
 	case !ok:
 		return session.Invalid("password",
 			"a password must not contain control characters or invisible ones, which some emoji "+
 				"have: keyboards encode them differently")
-	case isCommonPassword(prepared):
+	case isBuiltIn(prepared), isPattern(prepared):
 		return session.Invalid("password",
-			"this is one of the %d most common passwords, which are guessed first: choose another one",
-			commonPasswordCount)
+			"this is one of the most common passwords, or a variant of one, which are guessed first: choose another one")
+	case r.Denied.contains(prepared):
+		return session.Invalid("password", "your organization does not allow this password: choose another one")
 	}
 	return nil
 }

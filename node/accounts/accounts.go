@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/node/internal/core"
@@ -24,6 +25,9 @@ type Config struct {
 	Throttle      *authn.Throttle
 	SecondFactors *authn.SecondFactors
 	Hasher        *auth.Hasher
+
+	PasswordRules passwordpolicy.Rules
+	SetupPage     string // the URL or path that setup links open; "" = there are no login pages
 
 	Owner string // this node's id if session counts cover only its node-local sessions; "" = the whole cluster
 
@@ -45,6 +49,7 @@ func New(c Config) *Accounts {
 		UserService: &UserService{
 			core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, authorizer: c.Authorizer, passwords: c.Passwords,
 			throttle: c.Throttle, hasher: c.Hasher, owner: c.Owner, logger: c.Logger,
+			factors: c.SecondFactors, rules: c.PasswordRules, setupPage: c.SetupPage,
 		},
 		SearchService: &SearchService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, owner: c.Owner},
 		SecondFactorService: &SecondFactorService{

@@ -26,8 +26,8 @@ type SecondFactorService struct {
 	random     io.Reader
 }
 
-// authorizeOwner admits a non-permanent session whose user has logged in with a password, and so with any enrolled
-// factor, within contract.RecentLogin. Errors: CodeForbidden, CodeReauthenticate.
+// authorizeOwner admits a non-permanent session whose user has logged in with a password, and with a second factor if
+// there is one, within contract.RecentLogin. Errors: CodeForbidden, CodeReauthenticate.
 func (s *SecondFactorService) authorizeOwner(ctx context.Context, c contract.Call) (*access.Principal, error) {
 	p, err := s.authorizer.Authorize(ctx, c, contract.ScopeAccount)
 	if err != nil {
@@ -40,15 +40,24 @@ func (s *SecondFactorService) authorizeOwner(ctx context.Context, c contract.Cal
 		return nil, contract.ErrSecondFactorForbidden("second factors are for users who log in here with a password")
 	case core.Milliseconds(s.core.NowMS()-p.Session().AuthMS) > contract.RecentLogin:
 		return nil, contract.ErrReauthenticationRequired()
+	case !p.Session().SecondFactor && s.fsm.SecondFactors(p.Session().User) != nil:
+		return nil, contract.ErrSessionLacksSecondFactor()
 	}
 	return p, nil
 }
 
+// authorizeEnrollment is authorizeOwner for a user who has a second factor already.
+func (s *SecondFactorService) authorizeEnrollment(ctx context.Context, c contract.Call) (*access.Principal, error) {
+	p, err := s.authorizeOwner(ctx, c)
+	if err == nil && s.fsm.SecondFactors(p.Session().User) == nil {
+		return nil, contract.ErrSecondFactorForbidden("the first second factor needs a setup link from an admin")
+	}
+	return p, err
+}
+
 // ownFactorsCommand returns the command with which the caller changes its own second factors.
 func ownFactorsCommand(p *access.Principal) *fsmpb.PutSecondFactors {
-	return &fsmpb.PutSecondFactors{
-		User: p.Session().User, Caller: p.CallerOrOwner(contract.ScopeAdmin), ExceptId: p.Session().ID[:],
-	}
+	return &fsmpb.PutSecondFactors{User: p.Session().User, Caller: p.CallerOrOwner(contract.ScopeAdmin)}
 }
 
 // ListSecondFactors returns the caller's second factors. Like the other methods for a user's own factors, it needs a
@@ -95,34 +104,33 @@ func (s *SecondFactorService) toSecondFactorList(factors *fsmpb.SecondFactors) c
 
 func passkeyID(k *fsmpb.Passkey) string { return base64.RawURLEncoding.EncodeToString(k.Id) }
 
-// BeginEnrollment returns the prompt for a new second factor of the caller, who must be at a site. It writes nothing.
-// CodeForbidden: the cluster has no seal key.
+// BeginEnrollment returns the prompt for a further second factor of the caller, who must be at a site. CodeForbidden:
+// the caller has none, and needs a setup link.
 func (s *SecondFactorService) BeginEnrollment(
 	ctx context.Context, c contract.Call,
 ) (*contract.SecondFactorPrompt, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeOwner(ctx, c)
+	p, err := s.authorizeEnrollment(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	if _, atSite := c.Audience.Site(); !atSite {
 		return nil, contract.ErrOutsideAudience()
 	}
-	return s.factors.BeginEnrollment(p.Session().User, c.Audience)
+	return s.factors.BeginEnrollment(ctx, p.Session().User, c.Audience)
 }
 
-// FinishEnrollment adds the passkey, or sets the TOTP secret, for which proof answers a prompt of BeginEnrollment. A
-// user's first factor yields recovery codes, and revokes the user's other non-permanent sessions. Errors:
-// contract.ErrWrongSecondFactor with the same prompt, contract.ErrPendingLoginExpired.
+// FinishEnrollment adds the passkey, or sets the TOTP secret, for which proof answers a prompt of BeginEnrollment.
+// Errors: contract.ErrWrongSecondFactor with the same prompt, contract.ErrPendingLoginExpired.
 func (s *SecondFactorService) FinishEnrollment(
 	ctx context.Context, c contract.Call, proof session.SecondFactorProof,
-) (recoveryCodes []string, err error) {
+) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeOwner(ctx, c)
+	p, err := s.authorizeEnrollment(ctx, c)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	return s.factors.FinishEnrollment(ctx, ownFactorsCommand(p), c.Audience, proof)
 }

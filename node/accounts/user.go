@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
@@ -27,6 +28,9 @@ type UserService struct {
 	passwords  *authn.Passwords
 	throttle   *authn.Throttle
 	hasher     *auth.Hasher
+	factors    *authn.SecondFactors
+	rules      passwordpolicy.Rules
+	setupPage  string
 	owner      string
 	logger     *slog.Logger
 }
@@ -119,7 +123,7 @@ func (s *UserService) putUser(
 		return session.UserResult{}, err
 	}
 	put.Name = folded
-	if err := copyUserChange(ch, put); err != nil {
+	if err := s.copyUserChange(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
 	p, err := s.authorizeChange(ctx, c, ch, put)

@@ -6,7 +6,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/session"
@@ -78,7 +77,7 @@ func userNameAfterChange(put *fsmpb.PutUser) string {
 }
 
 // copyUserChange validates and copies the parts of a change that need no hashing or sealing.
-func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
+func (s *UserService) copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 	if ch.Name != nil {
 		folded, err := username.Fold(*ch.Name)
 		if err != nil {
@@ -89,7 +88,7 @@ func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 		}
 	}
 	if ch.Password != nil {
-		if err := passwordpolicy.ValidateForUser(userNameAfterChange(put), *ch.Password); err != nil {
+		if err := s.rules.ValidateForUser(userNameAfterChange(put), *ch.Password); err != nil {
 			return err
 		}
 	}

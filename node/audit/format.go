@@ -41,6 +41,8 @@ func (l MatchedLine) Description() string {
 		return "reauthenticated" + describeLoginMethod(l.Line)
 	case fsm.EventSecondFactorChanged:
 		return "second factors: " + strings.ReplaceAll(l.Reason, "_", " ") + describeActor(l.Line)
+	case fsm.EventSetupLinkIssued:
+		return "setup link issued for: " + strings.ReplaceAll(l.Reason, "_", " ") + describeActor(l.Line)
 	case fsm.EventSessionEnded:
 		return describeSessionEnd(l)
 	case fsm.EventUserSessionsRevoked:

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net/url"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -27,11 +28,28 @@ func TOTPCode(secret string, at time.Time) string {
 	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[sum[len(sum)-1]&0xf:])&0x7fffffff%1_000_000)
 }
 
+// SetupPage is the path that the setup links of a Server open.
+const SetupPage = "/.hydrastore/setup"
+
 // Enroller is the part of the service that EnrollTOTP uses.
 type Enroller interface {
 	contract.Sessions
-	BeginEnrollment(context.Context, contract.Call) (*contract.SecondFactorPrompt, error)
-	FinishEnrollment(context.Context, contract.Call, session.SecondFactorProof) ([]string, error)
+	contract.Users
+	IssueChallenge(context.Context, contract.Call) (contract.Challenge, error)
+}
+
+// SetupToken issues a setup link as the operator, and returns its content.
+func SetupToken(t T, s contract.Users, user string, steps session.SetupSteps) contract.SetupToken {
+	t.Helper()
+	link, err := s.IssueSetupLink(context.Background(), contract.Call{Operator: true}, user, steps)
+	if err != nil {
+		t.Fatalf("issue a setup link for %s: %v", user, err)
+	}
+	parsed, err := url.Parse(link.URL)
+	if err != nil {
+		t.Fatalf("parse the setup link: %v", err)
+	}
+	return contract.SetupToken{User: parsed.Query().Get("user"), Token: parsed.Query().Get("link")}
 }
 
 // Enrollment is the result of EnrollTOTP.
@@ -41,29 +59,32 @@ type Enrollment struct {
 	RecoveryCodes []string
 }
 
-// EnrollTOTP logs a user in and enrolls an authenticator app. It uses the previous code, so the current one is unused.
+// EnrollTOTP logs a user in with a setup link, and enrolls an authenticator app. It uses the previous code, so the
+// current one is unused.
 func EnrollTOTP(t T, s Enroller, user, password string) Enrollment {
 	t.Helper()
 	ctx, call := context.Background(), contract.Call{Audience: session.SiteAudience("example.com")}
-	issued, err := s.Login(ctx, call, session.Login{User: user, Password: password})
-	if err != nil {
-		t.Fatalf("log %s in: %v", user, err)
+	link := SetupToken(t, s, user, session.SetupSteps{SecondFactor: true})
+	_, err := s.Login(ctx, call,
+		session.Login{User: user, Password: password, SecondFactor: session.SecondFactorProof{SetupLink: link.Token}})
+	prompt, ok := errors.AsType[*contract.SecondFactorPrompt](err)
+	if !ok {
+		t.Fatalf("begin the enrollment of %s: got %v, want a prompt", user, err)
 	}
-	call.Key = issued.Key
-	prompt, err := s.BeginEnrollment(ctx, call)
-	if err != nil {
-		t.Fatalf("begin the enrollment of %s: %v", user, err)
-	}
-	e := Enrollment{Call: call, Secret: prompt.TOTPSecret}
+	var issued session.IssuedSession
 	for range 3 { // a real clock may reach the next period in between
-		now, _ := s.Peek(ctx, call)
-		proof := session.SecondFactorProof{Token: prompt.Token, Code: TOTPCode(e.Secret, now.At.Add(-TOTPPeriod))}
-		if e.RecoveryCodes, err = s.FinishEnrollment(ctx, call, proof); !errors.Is(err, contract.ErrWrongSecondFactor()) {
+		now, _ := s.IssueChallenge(ctx, call)
+		proof := session.SecondFactorProof{
+			Token: prompt.Token, Code: TOTPCode(prompt.TOTPSecret, now.IssuedAt.Add(-TOTPPeriod)),
+		}
+		issued, err = s.Login(ctx, call, session.Login{User: user, SecondFactor: proof})
+		if !errors.Is(err, contract.ErrWrongSecondFactor()) {
 			break
 		}
 	}
 	if err != nil {
 		t.Fatalf("finish the enrollment of %s: %v", user, err)
 	}
-	return e
+	call.Key = issued.Key
+	return Enrollment{Call: call, Secret: prompt.TOTPSecret, RecoveryCodes: issued.RecoveryCodes}
 }

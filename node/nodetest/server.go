@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/node/events"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/node/wiring"
@@ -41,9 +42,10 @@ type Options struct {
 	AdminPassword       string           // of the user "admin"; "" = there is none
 	Policies            []session.Policy // in addition to "default"
 	Others              []session.Member
-	Age                 time.Duration        // the data age that local reads report
-	NodeLocalSessions   bool                 // it serves no sessions but its own, as with storage.shared_sessions: false
-	PendingTouches      int                  // maximum; 0 = 1,024
+	Age                 time.Duration // the data age that local reads report
+	NodeLocalSessions   bool          // it serves no sessions but its own, as with storage.shared_sessions: false
+	PendingTouches      int           // maximum; 0 = 1,024
+	PasswordRules       passwordpolicy.Rules
 	Authenticators      []auth.Authenticator // for users without a local password
 	// Before is a server to stop and whose log to continue; nil = a new log.
 	Before *Server
@@ -56,8 +58,9 @@ type Options struct {
 // Server is a service over an in-memory log.
 type Server struct {
 	*wiring.Services
-	Log  *Log
-	stop func()
+	Log     *Log
+	Sealing *sealing.Keyring
+	stop    func()
 
 	hook  atomic.Pointer[Hook]
 	ready atomic.Pointer[error]
@@ -111,10 +114,12 @@ func New(t T, o Options) *Server {
 		EventBytes:          events.MinBytes, MaxSubscribers: 4,
 		Attributes: contract.DefaultAttributeLimits(),
 		Policies:   append([]session.Policy{contract.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
+		PasswordRules: o.PasswordRules, SetupPage: SetupPage,
 		Hasher: hasher, Authenticators: o.Authenticators, Throttle: auth.DefaultLoginThrottle(),
 		History:   o.History,
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,
 	})
+	s.Sealing = ring
 	s.Log.flushTouches = s.FlushTouches
 	s.run(t, ring)
 	return s

@@ -16,9 +16,21 @@ func tokenOwner() []byte                   { return []byte("second factor prompt
 func (kr *Keyring) sealForSecondFactor(owner []byte, name string, value []byte) ([]byte, error) {
 	key, err := kr.ActiveKey()
 	if err != nil {
-		return nil, contract.ErrSecondFactorForbidden("second factors need the same encryption.passphrase on all nodes")
+		return nil, errNoSecondFactorKey()
 	}
 	return key.sealValue(owner, name, value)
+}
+
+// CheckSecondFactorKey returns CodeForbidden if this node has no key for second factors.
+func (kr *Keyring) CheckSecondFactorKey() error {
+	if _, err := kr.ActiveKey(); err != nil {
+		return errNoSecondFactorKey()
+	}
+	return nil
+}
+
+func errNoSecondFactorKey() error {
+	return contract.ErrSecondFactorForbidden("second factors need the same encryption.passphrase on all nodes")
 }
 
 // SealTOTPSecret seals the TOTP secret of the second factors with the given handle. CodeForbidden: there is no key.

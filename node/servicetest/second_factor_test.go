@@ -86,7 +86,9 @@ func (f factorFixture) want(what string, got, want error) {
 
 func TestSecondFactor_CodesAreSingleUseAcrossNodes(t *testing.T) {
 	t.Parallel()
-	nodes := raft(3)(t, func(c *node.Config) { c.Sealing.Password = olderPassphrase }).services
+	nodes := raft(3)(t, func(c *node.Config) {
+		c.Sealing.Password, c.SetupPage = olderPassphrase, nodetest.SetupPage
+	}).services
 	user := session.NewUser{Name: "ada", Password: factorPassword, MD5Login: true} // which waits for the seal key
 	testutil.Eventually(t, "a user", func() error {
 		_, err := nodes[0].CreateUser(t.Context(), byOperator, user)
@@ -146,7 +148,7 @@ func TestPendingLogin_GrantsNothingElse(t *testing.T) {
 	enrollment, err := s.BeginEnrollment(t.Context(), e.Call)
 	f.want("begin an enrollment", err, nil)
 	f.want("the token of an enrollment", f.resume("ada", enrollment.Token, e.RecoveryCodes[0]), expired)
-	_, err = s.FinishEnrollment(t.Context(), e.Call, session.SecondFactorProof{Token: token, Code: "000000"})
+	err = s.FinishEnrollment(t.Context(), e.Call, session.SecondFactorProof{Token: token, Code: "000000"})
 	f.want("an enrollment with the token", err, expired)
 	if got := s.SessionCount(); got != sessions {
 		t.Errorf("got %d sessions, want %d", got, sessions)
@@ -166,28 +168,25 @@ func TestPendingLogin_GrantsNothingElse(t *testing.T) {
 	f.want("after a password change", f.resume("ada", token, e.RecoveryCodes[1]), expired)
 }
 
-// A thief of the seal key can make a token. It must be worthless in a cluster that uses no second factors.
-func TestPendingLogin_EnrollsOnlyIfRequired(t *testing.T) {
+// A backup and the passphrase yield the seal key.
+func TestPendingLogin_CannotBeForgedWithSealKey(t *testing.T) {
 	t.Parallel()
-	s := nodetest.New(t, nodetest.Options{Passphrase: olderPassphrase})
-	s.AddUser(t, "ada", factorPassword)
-	f := newFactorFixture(t, s)
-	require := func(required bool) {
-		t.Helper()
-		_, err := s.PatchPolicy(t.Context(), byOperator, session.DefaultPolicyName,
-			session.PolicyChange{SecondFactorRequired: &required})
-		f.want("change the policy", err, nil)
+	s, f, e := enrolledServer(t)
+	genuine := f.begin()
+
+	content, opened := s.Sealing.OpenToken("pending login", genuine)
+	if !opened || !bytes.Contains(content, []byte(`"Roles":null`)) {
+		t.Fatal("the seal key does not open the token, or it has no roles")
 	}
-	require(true)
-	prompt, ok := errors.AsType[*contract.SecondFactorPrompt](f.logIn(""))
-	if !ok {
-		t.Fatal("got no prompt to enroll")
+	for name, forged := range map[string][]byte{
+		"other roles":  bytes.Replace(content, []byte(`"Roles":null`), []byte(`"Roles":["admin"]`), 1),
+		"no signature": content[bytes.Index(content, []byte(`{"User"`)):],
+	} {
+		token, err := s.Sealing.SealToken("pending login", forged)
+		f.want("seal", err, nil)
+		f.want(name, f.resume("ada", token, e.RecoveryCodes[0]), contract.ErrPendingLoginExpired())
 	}
-	code := nodetest.TOTPCode(prompt.TOTPSecret, s.Now())
-	require(false)
-	f.want("without the requirement", f.resume("ada", prompt.Token, code), contract.ErrPendingLoginExpired())
-	require(true)
-	f.want("with the requirement", f.resume("ada", prompt.Token, code), nil)
+	f.want("the genuine token", f.resume("ada", genuine, e.RecoveryCodes[0]), nil)
 }
 
 func TestSecondFactor_WrongCodesAreThrottled(t *testing.T) {
@@ -245,7 +244,7 @@ func TestSecondFactor_ChangesNeedRecentPasswordLogin(t *testing.T) {
 	wantRejected := func(who string, c contract.Call, code session.Code) {
 		t.Helper()
 		_, begin := s.BeginEnrollment(t.Context(), c)
-		_, finish := s.FinishEnrollment(t.Context(), c, session.SecondFactorProof{})
+		finish := s.FinishEnrollment(t.Context(), c, session.SecondFactorProof{})
 		_, replace := s.ReplaceRecoveryCodes(t.Context(), c)
 		for _, err := range []error{begin, finish, replace, s.RemoveSecondFactor(t.Context(), c, contract.FactorTOTP)} {
 			f.want(who, err, &session.Error{Code: code})

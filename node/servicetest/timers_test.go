@@ -96,6 +96,7 @@ func absoluteExpiry(e *env) {
 	}
 	rotated, err := e.s.Rotate(e.Context(), with(i))
 	e.ok("rotate", err)
+	e.admin = with(e.relogin("admin"))
 	e.policy(
 		"web",
 		session.PolicyChange{

@@ -58,6 +58,13 @@ func (s *RevocationService) selectIDs(
 func (s *RevocationService) revokeByIDs(
 	ctx context.Context, p *access.Principal, ids []session.ID, own bool, meta session.ResponseMeta,
 ) (session.RevokeResult, error) {
+	if !p.IsOperator() && !slices.Contains(p.Session().Roles, session.RoleAdmin) {
+		for part := range slices.Chunk(ids, revokeBatchSize) { // before the first batch; apply checks each one again
+			if s.fsm.HasPrivilegedSession(part, p.Session().User) {
+				return session.RevokeResult{}, contract.ErrPrivilegedTarget()
+			}
+		}
+	}
 	r := &bulkRevocation{
 		core: s.core, caller: p.CallerOrOwner(contract.ScopeRevoke), done: session.RevokeResult{ResponseMeta: meta},
 	}

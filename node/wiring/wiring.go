@@ -18,6 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/node/accounts"
 	"github.com/hydrastore/hydrastore/node/admin"
 	"github.com/hydrastore/hydrastore/node/apps"
@@ -64,6 +65,8 @@ type Config struct {
 	Socket        string           // path of the operator socket, for hints in the log
 
 	Hasher           *auth.Hasher
+	PasswordRules    passwordpolicy.Rules
+	SetupPage        string               // see accounts.Config
 	Authenticators   []auth.Authenticator // for users without a local password; closed by Close; nil = none
 	Throttle         auth.LoginThrottle
 	PlainCredentials bool   // do not seal the credentials stored in sessions
@@ -128,6 +131,7 @@ func New(c Config) *Services {
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,
 		Authorizer: authorizer, Passwords: passwords, Throttle: throttle,
 		SecondFactors: authn.NewSecondFactors(authentication), Hasher: c.Hasher,
+		PasswordRules: c.PasswordRules, SetupPage: c.SetupPage,
 		Owner: c.Owner, Random: c.Random, Logger: c.Logger,
 	})
 	s.ApplicationService = apps.New(apps.Config{

@@ -70,7 +70,7 @@ func exitCode(err error) int {
 	switch session.CodeOf(err) {
 	case session.CodeInvalid, session.CodeTooLarge:
 		return ExitUsage
-	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
+	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated, session.CodeReauthenticate:
 		return ExitUnauthenticated
 	case session.CodeNoQuorum,
 		session.CodeOverloaded,
@@ -167,6 +167,8 @@ func errorHint(e *session.Error) string {
 	switch e.Code {
 	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
 		return "Log in with: hydrastore login NAME"
+	case session.CodeReauthenticate:
+		return "Nothing was changed. Log in again with: hydrastore login NAME"
 	case session.CodeForbidden:
 		if e.Field != "" {
 			return "" // the message already gives the reason

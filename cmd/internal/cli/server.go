@@ -58,7 +58,7 @@ func (p *Program) adminPassword() (string, error) {
 	if password == "" {
 		return "", nil
 	}
-	if err := passwordpolicy.Validate(password); err != nil {
+	if err := (passwordpolicy.Rules{}).Validate(password); err != nil {
 		return "", usageErrorf("HYDRASTORE_ADMIN_PASSWORD: %s", errorMessage(err))
 	}
 	return password, nil

@@ -21,6 +21,7 @@ func (p *Program) userCommand() *cobra.Command {
 		p.userAddCommand(),
 		p.userSetCommand(),
 		p.userPasswdCommand(),
+		p.userLinkCommand(),
 		p.userListCommand(),
 		p.userShowCommand(),
 		p.userHistoryCommand(),
@@ -55,13 +56,13 @@ func (n *newPasswordFlags) read(p *Program, user string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return password, passwordpolicy.ValidateForUser(user, password)
+	return password, passwordpolicy.Rules{}.ValidateForUser(user, password)
 }
 
 func (p *Program) userAddCommand() *cobra.Command {
 	var password newPasswordFlags
 	var roles, policies, sites []string
-	var disabled, none, md5 bool
+	var disabled, none, link, md5 bool
 	var info session.UserInfo
 	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
 	password.register(c)
@@ -73,12 +74,15 @@ func (p *Program) userAddCommand() *cobra.Command {
 	registerUserInfoFlags(c, &info)
 	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")
 	c.Flags().BoolVar(&none, "no-password", false, "create the user without a password; only services can log the user in")
+	c.Flags().BoolVar(&link, "link", false, "print a one-time link with which the user chooses the password")
+	c.MarkFlagsMutuallyExclusive("link", "no-password")
+	c.MarkFlagsMutuallyExclusive("link", "new-password-file")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp)
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		user := session.NewUser{Name: args[0], Roles: toRoles(roles), Policies: policies, Disabled: disabled, MD5Login: md5}
 		user.UserInfo = info
 		user.Sites = sites
-		if !none {
+		if !none && !link {
 			var err error
 			if user.Password, err = password.read(p, user.Name); err != nil {
 				return err
@@ -87,6 +91,12 @@ func (p *Program) userAddCommand() *cobra.Command {
 		created, err := r.CreateUser(ctx, user)
 		if err != nil {
 			return err
+		}
+		if link {
+			if err := r.printSetupLink(ctx, created.Name, session.SetupSteps{Password: true}); err != nil {
+				return fmt.Errorf("user %s created without a password, then: %w", created.Name, err)
+			}
+			return nil
 		}
 		return r.printMessage(apiv1.FromUserResult(created), "user %s created with roles %s", created.Name,
 			formatRoles(created.Roles))
@@ -339,8 +349,8 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 func (p *Program) userResetSecondFactorsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "reset-second-factors NAME", Short: "Remove a user's authenticator app, passkeys and recovery codes",
-		Long: "Afterwards the password alone logs the user in, or enrolls a new factor if a policy requires one.\n" +
-			"Verify the user's identity first. The user's sessions are kept.",
+		Long: "Afterwards the password alone logs the user in, unless a policy requires a second factor. A new factor\n" +
+			"needs a link: see hydrastore user link. Verify the user's identity first. The user's sessions are kept.",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: p.completeName(userNames),
 	}

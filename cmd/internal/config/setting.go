@@ -34,7 +34,8 @@ func Settings() []Setting { return newLoader(Sources{}).settings }
 func (l *loader) declareSettings() []Setting {
 	return slices.Concat(
 		l.nodeSettings(), l.storageSettings(), l.encryptionSettings(), l.apiSettings(), l.clusterSettings(),
-		l.authenticatorSettings(), l.loginThrottleSettings(), l.limitSettings(), l.logAndEventSettings(),
+		l.authenticatorSettings(), l.passwordRuleSettings(),
+		l.loginThrottleSettings(), l.limitSettings(), l.logAndEventSettings(),
 		l.protocolSettings(), l.oidcSettings(), l.accountSettings(),
 		l.compatProtocolSettings(),
 	)

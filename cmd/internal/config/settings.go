@@ -16,16 +16,19 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/webhook"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
-	maxMembers      = 9        // maximum number of servers in the join list and in a new cluster
-	maxKeysFile     = 64 << 10 // bytes
-	maxPasswordFile = 4 << 10  // bytes
-	maxGossipKeys   = 16
+	maxMembers           = 9        // maximum number of servers in the join list and in a new cluster
+	maxKeysFile          = 64 << 10 // bytes
+	maxDenyFile          = 16 << 20 // bytes
+	maxMinPasswordLength = 64       // characters; ASVS 5.0, 6.2.9 requires that so many are allowed
+	maxPasswordFile      = 4 << 10  // bytes
+	maxGossipKeys        = 16
 
 	maxAuditBytes int64 = 1 << 46
 )
@@ -210,6 +213,22 @@ func (l *loader) clusterSettings() []Setting {
 				"(p95: 1.3 s with 500ms, 2.7 s with 1s); higher values tolerate slower disks and networks. Must be the same " +
 				"on all nodes."},
 	})
+}
+
+func (l *loader) passwordRuleSettings() []Setting {
+	r := &l.config.PasswordRules
+	setDenied := func(content string) error {
+		r.Denied = passwordpolicy.ParseDenyList(content)
+		return nil
+	}
+	return []Setting{
+		{Key: "passwords.min_length", Default: strconv.Itoa(session.MinPasswordRunes),
+			value: intRangeParser(session.MinPasswordRunes, maxMinPasswordLength).bindTo(&r.MinLength),
+			Help:  "Minimum number of characters in a new password. NIST SP 800-63B asks for 15 where it is the only factor."},
+		{Key: "passwords.deny_file", value: bindFileContent(maxDenyFile, setDenied),
+			Help: "File of at most 16 MiB with breached passwords and your organization's words, one per line. New " +
+				"passwords must not be one of them, or a [variant](security.md#passwords). It is read at startup."},
+	}
 }
 
 func (l *loader) loginThrottleSettings() []Setting {

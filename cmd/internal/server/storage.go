@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
@@ -30,6 +31,9 @@ func (s *Server) openNode(ctx context.Context, o Options, registry *prometheus.R
 	}
 	if err != nil {
 		return nil, err
+	}
+	if o.Config.API.ServesLoginPages() {
+		settings.SetupPage = pages.SetupURL(o.Config.API.Pages)
 	}
 	n, err := node.New(settings)
 	if err != nil {

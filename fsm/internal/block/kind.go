@@ -18,6 +18,8 @@ const (
 	KnownNetworks
 	UsedChallenges
 	LogoutTokens
+	SetupLinks
+	SeenUsers
 	KindCount = iota // the number of kinds above
 
 	trailer RecordKind = 255
@@ -26,7 +28,7 @@ const (
 var kindNames = [...]string{
 	Header: "header", Chunks: "chunk", Users: "user", Sessions: "session", Keys: "plain key", Tombstones: "tombstone",
 	Idempotency: "idempotency", Attempts: "throttle counter", KnownNetworks: "known network",
-	UsedChallenges: "used challenge", LogoutTokens: "logout token",
+	UsedChallenges: "used challenge", LogoutTokens: "logout token", SetupLinks: "setup link", SeenUsers: "seen user",
 }
 
 // String returns the name of the kind for error messages, or its number.

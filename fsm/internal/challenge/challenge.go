@@ -25,8 +25,8 @@ const (
 
 	hashBytes = 16
 	hourMS    = int64(time.Hour / time.Millisecond)
-	// secretLifetime is how long after the start of its hour a secret has unexpired challenges.
-	secretLifetime   = time.Hour + contract.ChallengeLifetime
+	// secretLifetime is how long after the start of its hour a secret has signed unexpired challenges or prompts.
+	secretLifetime   = time.Hour + max(contract.ChallengeLifetime, contract.PendingLoginLifetime)
 	secretLifetimeMS = int64(secretLifetime / time.Millisecond)
 )
 

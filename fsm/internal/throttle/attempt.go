@@ -149,6 +149,27 @@ func (t *Table) ResetUser(userHash uint32) uint64 {
 	return t.reset(func(k key) bool { return k.user&^(bySubnet|byAccount) == byUser|userHash })
 }
 
+// ResetUserRarely is ResetUser that succeeds once in contract.UnlockInterval. The limit applies to the hash, so it also
+// protects a privileged user whose name has the same hash as another, or whose roles only a directory knows.
+func (t *Table) ResetUserRarely(userHash uint32) (uint64, *session.Error) {
+	marker := key{user: lastReset | byUser | userHash}.encode()
+	if last := t.counters.Get(marker, t.env.ClockMS); last != nil {
+		return 0, contract.ErrUnlockedRecently(time.Duration(last.ExpiryMS-t.env.ClockMS) * time.Millisecond)
+	}
+	removed := t.ResetUser(userHash)
+	if removed > 0 {
+		expiryMS := t.env.ClockMS + contract.UnlockInterval.Milliseconds()
+		t.counters.Put(ttlmap.Entry[uint64]{Key: marker, Value: t.serial, ExpiryMS: expiryMS}, contract.MaxAttemptCounters)
+	}
+	return removed, nil
+}
+
+// ResetSharedCounters is ResetAddress without the counters of single users, so it allows no further guess at a user.
+func (t *Table) ResetSharedCounters(address []byte) uint64 {
+	keys := newAttemptKeys(address, 0)
+	return t.reset(func(k key) bool { return k == keys.address || k == keys.subnet })
+}
+
 // ResetAddress is ResetUser for the counters of a valid address's network and subnet, for all users.
 func (t *Table) ResetAddress(address []byte) uint64 {
 	network, subnet := networkOf(address), subnetOf(address)

@@ -25,6 +25,7 @@ const (
 	byUser       = 1 << 16
 	bySubnet     = 1 << 17
 	byAccount    = 1 << 18 // a user's counter for all networks on which the user is not known; its network is zero
+	lastReset    = 1 << 19 // no counter, but the record of ResetUserRarely; its network is zero
 )
 
 func (k key) encode() (encoded ttlmap.Key) {
@@ -57,7 +58,7 @@ func (k key) isValid() bool {
 		return k.network == networkOf(k.network[:])
 	case bySubnet, bySubnet | byUser:
 		return k.network == subnetOf(k.network[:])
-	case byAccount | byUser:
+	case byAccount | byUser, lastReset | byUser:
 		return k.network == [16]byte{}
 	}
 	return false

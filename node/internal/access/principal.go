@@ -28,23 +28,31 @@ func (p *Principal) Has(needed contract.Scope) bool {
 	return p.call.Operator || Scopes(&p.call, &p.record).Has(needed)
 }
 
-// Require returns CodeForbidden unless the caller has a scope, and CodeReauthenticate if the scope is sensitive and a
-// browser's login is not recent.
+// Require returns CodeForbidden unless the caller has a scope, and CodeReauthenticate if the scope is sensitive and the
+// login is not recent.
 func (p *Principal) Require(needed contract.Scope) error {
 	switch {
 	case p.Has(needed):
-		isCookie := p.call.Audience.IsBrowser() && p.verified == nil && !p.call.Operator
-		if isCookie && needed&contract.SensitiveScopes != 0 &&
-			core.Milliseconds(p.point.TimeMS-p.record.AuthMS) > contract.RecentLogin {
-			return contract.ErrReauthenticationRequired()
-		}
-		return nil
+		return p.requireRecentLogin(needed)
 	case !contract.ScopesOfRoles(p.record.Roles).Has(needed):
 		return errNeedsRole(needed.Roles()[0])
 	case p.call.NoAdminScopes && contract.ScopesOfAudience(p.call.Audience).Has(needed):
 		return errAdminListenerOnly()
 	}
 	return contract.ErrOutsideAudience()
+}
+
+// requireRecentLogin limits what a stolen key can change. Permanent keys are for programs, which cannot log in again.
+func (p *Principal) requireRecentLogin(needed contract.Scope) error {
+	isRecent := core.Milliseconds(p.point.TimeMS-p.record.AuthMS) <= contract.RecentLogin
+	switch {
+	case isRecent, p.verified != nil, p.call.Operator:
+	case p.call.Audience.IsBrowser() && needed&contract.SensitiveScopes != 0:
+		return contract.ErrReauthenticationRequired()
+	case needed.Has(contract.ScopeAdmin) && !p.record.Permanent:
+		return contract.ErrRecentLoginRequired()
+	}
+	return nil
 }
 
 // RequireForUser is Require with the scope own if user is the caller's, and otherwise with the scope others.

@@ -45,7 +45,9 @@ func NewChallenges(c Config) *Challenges {
 
 // NewSecondFactors returns the verifier of second factors.
 func NewSecondFactors(c Config) *SecondFactors {
-	return &SecondFactors{core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, random: c.Random}
+	return &SecondFactors{
+		core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, challenges: NewChallenges(c), random: c.Random,
+	}
 }
 
 // NewPasswords returns the password checker. A node needs exactly one, because it owns the queues of the checks.

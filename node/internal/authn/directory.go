@@ -42,6 +42,9 @@ func (pw *Passwords) recordAuthentication(authenticator string, o auth.Authentic
 	}
 }
 
+// HasDirectory reports whether users without a local password can log in.
+func (pw *Passwords) HasDirectory() bool { return len(pw.authenticators) > 0 }
+
 // DirectoryGrantsRoles reports whether a directory determines the roles of users without an account.
 func (pw *Passwords) DirectoryGrantsRoles() bool {
 	return slices.ContainsFunc(pw.authenticators, auth.Authenticator.GrantsRoles)

@@ -26,7 +26,7 @@ type failureReporter struct {
 	sending    sync.WaitGroup // reports in flight
 }
 
-// report records one failed login. user is "" if no such account exists.
+// report records one failed login. user is "" if the name is unknown.
 func (f *failureReporter) report(user string, from netip.Addr, reason fsmpb.LoginFailed_Reason) {
 	f.submit(&fsmpb.LoginFailed{User: user, Address: core.EncodeAddress(from), Reason: reason})
 }

@@ -73,8 +73,7 @@ func (pw *Passwords) Check(ctx context.Context, c PasswordCheck) (PasswordResult
 		pw.metrics.countAttempt(err)
 	}
 	if session.CodeOf(err) == session.CodeThrottled {
-		known, _ := Account(pw.fsm, c.User)
-		pw.failures.report(known.Name, c.Address, fsmpb.LoginFailed_REASON_THROTTLED)
+		pw.reportFailure(c, fsmpb.LoginFailed_REASON_THROTTLED)
 	}
 	return checked, err
 }
@@ -124,11 +123,10 @@ func (pw *Passwords) verifyCredentials(ctx context.Context, c PasswordCheck) (Pa
 		return checked, err
 	}
 	factors := pw.fsm.SecondFactors(c.User)
-	policies := slices.Concat(checked.Policies, []string{c.Policy})
-	if factors == nil && !pw.factors.Required(c.User, policies...) {
-		if checked.resumed != nil { // the token is outdated, or was forged with a stolen seal key
+	if factors == nil && checked.resumed == nil && !pw.factors.mayEnroll(c) {
+		if pw.factors.Required(c.User, slices.Concat(checked.Policies, []string{c.Policy})...) {
 			pw.throttle.Refund(ctx, checked.Attempt)
-			return PasswordResult{}, contract.ErrPendingLoginExpired()
+			return PasswordResult{}, contract.ErrEnrollmentRequired()
 		}
 		return checked, nil
 	}
@@ -166,7 +164,7 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 	wrong := session.CodeOf(err) == session.CodeUnauthenticated || isOfProvider
 	switch {
 	case wrong, err == nil && user.Disabled:
-		pw.failures.report(user.Name, c.Address, pw.failureReason(user, wrong))
+		pw.reportFailure(c, pw.failureReason(user, wrong))
 		return PasswordResult{}, contract.ErrWrongCredentials()
 	case !verdict.Checked && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):
@@ -178,6 +176,14 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 		return PasswordResult{}, contract.AsError("verify password", err)
 	}
 	return PasswordResult{Result: verdict, Account: user, Attempt: attempt}, nil
+}
+
+// reportFailure records a failed login in the audit log, with the name if it is that of a known user.
+func (pw *Passwords) reportFailure(c PasswordCheck, reason fsmpb.LoginFailed_Reason) {
+	if !pw.fsm.IsKnownUser(c.User) {
+		c.User = ""
+	}
+	pw.failures.report(c.User, c.Address, reason)
 }
 
 // failureReason returns the reason for the audit log. The caller never sees it.

@@ -39,7 +39,7 @@ func (pw *Passwords) verifyDigest(ctx context.Context, c PasswordCheck) (Passwor
 		pw.throttle.Refund(ctx, attempt) // the digest was not compared
 		return PasswordResult{}, err
 	case !correct || user.Disabled:
-		pw.failures.report(user.Name, c.Address, digestFailureReason(user, correct))
+		pw.reportFailure(c, digestFailureReason(user, correct))
 		return PasswordResult{}, contract.ErrWrongCredentials()
 	}
 	return PasswordResult{Result: auth.Result{Checked: true}, Account: user, Attempt: attempt}, nil
@@ -69,8 +69,7 @@ func (pw *Passwords) matchesVerifier(user fsm.UserRecord, d *session.PasswordDig
 // reportRejectedChallenge records a rejected challenge in the audit log.
 func (pw *Passwords) reportRejectedChallenge(c PasswordCheck, err error) {
 	if session.CodeOf(err) == session.CodeUnauthenticated {
-		known, _ := Account(pw.fsm, c.User)
-		pw.failures.report(known.Name, c.Address, fsmpb.LoginFailed_REASON_CHALLENGE)
+		pw.reportFailure(c, fsmpb.LoginFailed_REASON_CHALLENGE)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // resumePendingLogin is verifyPassword for the token of a pending login. The attempt is counted for the second factor.
 func (pw *Passwords) resumePendingLogin(ctx context.Context, c PasswordCheck) (PasswordResult, error) {
-	pending, err := pw.factors.openToken(purposeLogin, c.Proof.Token, c.User, c.Audience)
+	pending, err := pw.factors.openToken(ctx, purposeLogin, c.Proof.Token, c.User, c.Audience)
 	if err == nil {
 		err = pw.throttle.check(ctx, c)
 	}
@@ -22,7 +22,7 @@ func (pw *Passwords) resumePendingLogin(ctx context.Context, c PasswordCheck) (P
 		return PasswordResult{}, err
 	}
 	account, _ := Account(pw.fsm, c.User)
-	if account.Version != pending.AccountVersion {
+	if account.Version != pending.AccountVersion || (pending.Password.External && !pw.HasDirectory()) {
 		pw.throttle.Refund(ctx, attempt)
 		return PasswordResult{}, contract.ErrPendingLoginExpired()
 	}
@@ -44,8 +44,9 @@ func (pw *Passwords) promptForSecondFactor(
 				return err
 			}
 			pending.AccountVersion, pending.Password = checked.Account.Version, checked.Result
+			pending.SetupTokenHash = contract.HashSetupToken(c.Proof.SetupLink)
 		}
-		if prompt, err = pw.factors.newPrompt(pending); err != nil {
+		if prompt, err = pw.factors.newPrompt(ctx, pending); err != nil {
 			return err
 		}
 	}
@@ -59,5 +60,5 @@ func (pw *Passwords) promptForSecondFactor(
 
 // IsSecondFactorOutstanding reports whether err only asks for a second factor, so that the login has not failed.
 func IsSecondFactorOutstanding(err error) bool {
-	return errors.Is(err, contract.ErrSecondFactorRequired()) || errors.Is(err, contract.ErrEnrollmentRequired())
+	return errors.Is(err, contract.ErrSecondFactorRequired())
 }

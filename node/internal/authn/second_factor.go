@@ -16,11 +16,12 @@ import (
 
 // SecondFactors verifies and enrolls passkeys, authenticator apps and recovery codes.
 type SecondFactors struct {
-	core    *core.Core
-	fsm     *fsm.Machine
-	log     core.Log
-	sealing *sealing.Keyring
-	random  io.Reader
+	core       *core.Core
+	fsm        *fsm.Machine
+	log        core.Log
+	sealing    *sealing.Keyring
+	challenges *Challenges
+	random     io.Reader
 }
 
 // Required reports whether any of the user's own policies, or of the further ones, requires a second factor. All of
@@ -34,6 +35,15 @@ func (sf *SecondFactors) Required(user string, further ...string) bool {
 		p, _ := sf.fsm.Policy(name)
 		return p.SecondFactorRequired
 	})
+}
+
+// mayEnroll reports whether a login comes with a setup link for the user's first factor. The password alone must not
+// enroll one, or its thief would gain a second factor and lock the user out.
+func (sf *SecondFactors) mayEnroll(c PasswordCheck) bool {
+	if c.Proof.SetupLink == "" {
+		return false
+	}
+	return sf.fsm.SetupSteps(c.User, contract.HashSetupToken(c.Proof.SetupLink), sf.core.NowMS()).SecondFactor
 }
 
 // maxFactorAttempts bounds the attempts to use a code while other logins of the user change the second factors.
@@ -54,9 +64,9 @@ func (sf *SecondFactors) verify(
 		case pending != nil && pending.FactorsVersion != factors.GetVersion():
 			return nil, contract.ErrPendingLoginExpired()
 		case factors == nil && pending == nil:
-			return nil, contract.ErrEnrollmentRequired()
+			return nil, contract.ErrSecondFactorRequired()
 		case factors == nil:
-			put.ExceptId = c.SessionID
+			put.ExceptId, put.SetupTokenHash = c.SessionID, pending.SetupTokenHash
 			return sf.enroll(ctx, put, pending, c.Proof)
 		case c.Proof.Code == "" && c.Proof.Passkey == "":
 			return nil, contract.ErrSecondFactorRequired()

@@ -57,34 +57,36 @@ func (sf *SecondFactors) add(f *fsmpb.SecondFactors, t *factorToken, proof sessi
 	return nil
 }
 
-// BeginEnrollment returns the prompt for a new second factor of a user at a site. It writes nothing.
-func (sf *SecondFactors) BeginEnrollment(user string, audience session.Audience) (*contract.SecondFactorPrompt, error) {
+// BeginEnrollment returns the prompt for a further second factor of a user at a site.
+func (sf *SecondFactors) BeginEnrollment(
+	ctx context.Context, user string, audience session.Audience,
+) (*contract.SecondFactorPrompt, error) {
 	t, err := sf.newToken(purposeEnrollment, user, audience)
 	if err != nil {
 		return nil, err
 	}
-	return sf.newPrompt(t)
+	return sf.newPrompt(ctx, t)
 }
 
 // FinishEnrollment completes and submits put, which names the user and the caller, with the factor for which proof
-// answers a prompt of BeginEnrollment. A user's first factor yields recovery codes. Errors:
-// contract.ErrWrongSecondFactor with the same prompt, contract.ErrPendingLoginExpired.
+// answers a prompt of BeginEnrollment. Errors: contract.ErrWrongSecondFactor with the same prompt,
+// contract.ErrPendingLoginExpired.
 func (sf *SecondFactors) FinishEnrollment(
 	ctx context.Context, put *fsmpb.PutSecondFactors, audience session.Audience, proof session.SecondFactorProof,
-) (recoveryCodes []string, err error) {
-	t, err := sf.openToken(purposeEnrollment, proof.Token, put.User, audience)
+) error {
+	t, err := sf.openToken(ctx, purposeEnrollment, proof.Token, put.User, audience)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	recoveryCodes, err = sf.enroll(ctx, put, t, proof)
+	_, err = sf.enroll(ctx, put, t, proof)
 	wrong := contract.ErrWrongSecondFactor()
 	if !errors.Is(err, wrong) {
-		return recoveryCodes, err
+		return err
 	}
-	prompt, err := sf.newPrompt(t)
+	prompt, err := sf.newPrompt(ctx, t)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	wrong.Err = prompt
-	return nil, wrong
+	return wrong
 }

@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 
@@ -33,6 +34,7 @@ type factorToken struct {
 	// Of a pending login: the result of the password check, and the account version that it applies to.
 	Password       auth.Result
 	AccountVersion uint64
+	SetupTokenHash []byte // of the setup link that allows a first factor
 }
 
 func (t *factorToken) ceremony(factors *fsmpb.SecondFactors) secondfactor.Ceremony {
@@ -62,10 +64,15 @@ func (sf *SecondFactors) newToken(purpose, user string, audience session.Audienc
 }
 
 // openToken returns contract.ErrPendingLoginExpired unless text is an unexpired token for these arguments.
-func (sf *SecondFactors) openToken(purpose, text, user string, audience session.Audience) (*factorToken, error) {
+func (sf *SecondFactors) openToken(
+	ctx context.Context, purpose, text, user string, audience session.Audience,
+) (*factorToken, error) {
 	t := &factorToken{Purpose: purpose}
-	content, ok := sf.sealing.OpenToken(purpose, text)
-	if !ok || json.Unmarshal(content, t) != nil {
+	content, err := sf.openAndVerify(ctx, purpose, text)
+	if err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(content, t) != nil {
 		return nil, contract.ErrPendingLoginExpired()
 	}
 	if t.User != user || t.Audience != audience || t.ExpiryMS <= sf.core.NowMS() {
@@ -83,9 +90,9 @@ func (sf *SecondFactors) factorsOrEmpty(t *factorToken) *fsmpb.SecondFactors {
 }
 
 // newPrompt seals t and returns its prompt.
-func (sf *SecondFactors) newPrompt(t *factorToken) (*contract.SecondFactorPrompt, error) {
+func (sf *SecondFactors) newPrompt(ctx context.Context, t *factorToken) (*contract.SecondFactorPrompt, error) {
 	content, _ := json.Marshal(t) // plain data
-	token, err := sf.sealing.SealToken(t.Purpose, content)
+	token, err := sf.signAndSeal(ctx, t.Purpose, content)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,135 @@
+package servicetest_test
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func TestHelpDesk_ActsOnNoPrivilegedUser(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{Authenticators: []auth.Authenticator{adminDirectory{}}})
+	f, ctx := newFactorFixture(t, s), t.Context()
+	helpDesk := contract.Call{Key: s.AddUser(t, "desk", factorPassword, session.RoleHelpDesk)}
+	keys := map[string]session.Key{
+		"of.directory": f.callOf(s.Login(ctx, contract.Call{},
+			session.Login{User: "of.directory", Password: factorPassword})).Key,
+	}
+	for _, role := range contract.Roles() {
+		keys["a."+string(role)] = s.AddUser(t, "a."+string(role), factorPassword, role)
+	}
+	_, err := s.RevokeSessions(ctx, helpDesk, session.Filter{})
+	f.want("all sessions", err, contract.ErrPrivilegedTarget())
+
+	for user, key := range keys {
+		target, err := s.Peek(ctx, contract.Call{Key: key})
+		f.want("the session of "+user, err, nil)
+		var want error = contract.ErrPrivilegedTarget()
+		if user == "a.user" {
+			want = nil
+		}
+		_, err = s.RevokeSession(ctx, helpDesk, target.ID)
+		f.want(user+" by ID", err, want)
+		_, err = s.RevokeSessions(ctx, helpDesk, session.Filter{User: user})
+		f.want(user+" by filter", err, want)
+		_, err = s.RevokeUserSessions(ctx, helpDesk, user, session.UserSessionFilter{})
+		f.want(user+" by name", err, want)
+		_, err = s.RevokeUserSessions(ctx, helpDesk, user, session.UserSessionFilter{Permanent: true})
+		f.want(user+", permanent", err, want)
+		_, err = s.RevokeUserSessions(ctx, helpDesk, user, session.UserSessionFilter{Numbers: []uint64{target.Number}})
+		f.want(user+" by number", err, want)
+		_, err = s.Unlock(ctx, helpDesk, session.UnlockRequest{User: user})
+		f.want("unlock "+user, err, want)
+		if s.HasSession(key) != (want != nil) {
+			t.Errorf("%s has a session: %v", user, s.HasSession(key))
+		}
+	}
+	_, err = s.RevokeUserSessions(ctx, helpDesk, "desk", session.UserSessionFilter{})
+	f.want("its own sessions", err, nil)
+}
+
+func TestHelpDesk_CannotLiftLimitOnGuesses(t *testing.T) {
+	t.Parallel()
+	s, f, _ := enrolledServer(t)
+	ctx, throttled := t.Context(), &session.Error{Code: session.CodeThrottled}
+	helpDesk := contract.Call{Key: s.AddUser(t, "desk", factorPassword, session.RoleHelpDesk)}
+	f.from.Address = netip.MustParseAddr("192.0.2.1")
+	exhaust := func() {
+		t.Helper()
+		for range auth.DefaultLoginThrottle().PerUser {
+			f.want("a guess", f.logIn("wrong"), contract.ErrWrongSecondFactor())
+		}
+		f.want("one more", f.logIn("wrong"), throttled)
+	}
+	unlock := func(by contract.Call, w session.UnlockRequest) error {
+		_, err := s.Unlock(ctx, by, w)
+		return err
+	}
+	byName := session.UnlockRequest{User: "ada"}
+
+	exhaust()
+	f.want("by address", unlock(helpDesk, session.UnlockRequest{ClientAddress: f.from.Address}), nil)
+	f.want("a guess after that", f.logIn("wrong"), throttled)
+	f.want("by name", unlock(helpDesk, byName), nil)
+	exhaust()
+	f.want("by name again", unlock(helpDesk, byName), throttled)
+	f.want("by an admin", unlock(byOperator, byName), nil)
+	exhaust()
+	f.want("advance", s.Log.Advance(contract.UnlockInterval), nil)
+	helpDesk = f.callOf(s.Login(ctx, contract.Call{}, session.Login{User: "desk", Password: factorPassword}))
+	f.want("after the interval", unlock(helpDesk, byName), nil)
+}
+
+func TestService_RevokesNoPrivilegedSessionByIdentity(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	f, ctx := newFactorFixture(t, s), t.Context()
+	service := contract.Call{Key: s.AddUser(t, "mail", factorPassword, session.RoleService)}
+	identity := session.ProviderIdentity{Issuer: "https://id.example.com", Subject: "1"}
+	grant := session.ProviderGrant{Roles: []session.Role{session.RoleAdmin}, ValidFor: time.Hour}
+	admin := f.callOf(s.Login(ctx, f.from, session.Login{
+		User: "corp.ada", Identity: &identity, Provider: &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: time.Hour},
+	}))
+	ofService := f.callOf(s.Login(ctx, service, session.Login{User: "ada", Trusted: true, Identity: &identity}))
+
+	_, err := s.RevokeIdentity(ctx, service, contract.ProviderLogout{ProviderIdentity: identity})
+	if err != nil || !s.HasSession(admin.Key) || s.HasSession(ofService.Key) {
+		t.Errorf("got %v, want the service to revoke only its own session", err)
+	}
+	_, err = s.RevokeIdentity(ctx, byOperator, contract.ProviderLogout{ProviderIdentity: identity})
+	if err != nil || s.HasSession(admin.Key) {
+		t.Errorf("got %v, want the operator to revoke the admin's session", err)
+	}
+}
+
+func TestAdmin_ChangesNeedRecentLogin(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	f, ctx := newFactorFixture(t, s), t.Context()
+	admin := contract.Call{Key: s.AddUser(t, "ada", factorPassword, session.RoleAdmin)}
+	_, err := s.PatchPolicy(ctx, admin, session.DefaultPolicyName, session.PolicyChange{PermanentAllowed: new(true)})
+	f.want("a change after the login", err, nil)
+	program := f.callOf(s.Login(ctx, contract.Call{}, session.Login{User: "ada", Password: factorPassword, Permanent: true}))
+	addUser := func(by contract.Call, name string) error {
+		_, err := s.CreateUser(ctx, by, session.NewUser{Name: name})
+		return err
+	}
+	f.want("advance", s.Log.Advance(contract.RecentLogin+time.Second), nil)
+
+	old := contract.ErrRecentLoginRequired()
+	f.want("an old login", addUser(admin, "bob"), old)
+	admin = f.callOf(s.Rotate(ctx, admin))
+	f.want("its next key", addUser(admin, "bob"), old)
+	delegated := f.callOf(s.Delegate(ctx, admin, session.DelegationRequest{Label: "script"}))
+	f.want("its delegated session", addUser(delegated, "bob"), old)
+	_, err = s.GetUser(ctx, admin, "ada")
+	f.want("a read", err, nil)
+	f.want("a permanent key", addUser(program, "bob"), nil)
+	admin = f.callOf(s.Reauthenticate(ctx, admin, session.ReauthCredentials{Password: factorPassword}))
+	f.want("after a reauthentication", addUser(admin, "eve"), nil)
+}
