@@ -3063,7 +3063,7 @@ components:
           maximum: 1099511627776
           description: |
             The memory quota of one user's sessions, at least 262144. At the quota, the user's oldest sessions are
-            evicted, regardless of `on_limit`. 0 (default) = 1/256 of the cluster's memory budget.
+            evicted, regardless of `on_limit`. 0 (default) = 1/1024 of the cluster's memory budget.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
     Limits:
       type: object

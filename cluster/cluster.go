@@ -21,6 +21,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/readindex"
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/internal/progress"
 )
 
 // Cluster is one node of a replicated state machine. Its methods are safe for concurrent use unless noted otherwise.
@@ -41,6 +42,7 @@ type Cluster struct {
 	leadership  *leadershipState
 	peers       *peerTracker
 	reason      *notReadyReason
+	loading     progress.Tracker // of a snapshot, or of the log after a restart
 	confirmer   *readindex.LeadershipConfirmer
 	bootstrap   *bootstrapper
 	autopilot   *autopilotRunner
@@ -141,7 +143,7 @@ func (c *Cluster) open(sm StateMachine) error {
 		sm:          sm, self: c.NodeID(), clusterID: c.ClusterID, table: c.table, applied: c.applied,
 		readBarrier: c.readBarrier,
 		established: c.onLeaderEstablished, configured: c.onConfigApplied, committed: c.onCommitted,
-		fatal: c.failFatally,
+		fatal: c.failFatally, loading: &c.loading, restoring: c.onRestoring,
 	}
 	c.confirmer = &readindex.LeadershipConfirmer{
 		Self: c.NodeID(), Timeout: c.cfg.ElectionTimeout,
@@ -267,8 +269,8 @@ func (c *Cluster) ClusterID() string { return c.identity.get().ClusterID }
 // PeerAddress returns the advertised address of the peer port.
 func (c *Cluster) PeerAddress() string { return c.link.Addr() }
 
-// WaitReason returns Status().Reason. Unlike Status, it never waits for the disk.
-func (c *Cluster) WaitReason() string { return c.reason.get() }
+// WaitReason returns how far the node has loaded its data, or otherwise Status().Reason. It never waits for the disk.
+func (c *Cluster) WaitReason() string { return cmp.Or(c.loading.String(), c.reason.get()) }
 
 // Ready is closed when this node belongs to a cluster and runs Raft.
 func (c *Cluster) Ready() <-chan struct{} { return c.ready }

@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hydrastore/hydrastore/cluster/clusterpb"
+	"github.com/hydrastore/hydrastore/internal/progress"
 )
 
 // The first byte of every log command is its kind.
@@ -40,6 +42,9 @@ type raftFSM struct {
 	committed   func(index uint64)
 	beforeApply func() // test hook; may be nil
 	fatal       func(error)
+	// loading advances by the bytes of a snapshot, which restoring announces, and by applied entries.
+	loading   *progress.Tracker
+	restoring func()
 
 	// configIndex is the index of the last applied configuration, or of a later snapshot that includes it.
 	configIndex atomic.Uint64
@@ -72,6 +77,7 @@ func (f *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 		f.committed(logs[len(logs)-1].Index)
 	}
 	responses := make([]any, len(logs))
+	before := f.index
 	for _, l := range logs {
 		if f.halted.Load() {
 			break
@@ -95,6 +101,7 @@ func (f *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 		return responses
 	}
 	f.applied.advance(max(f.index, f.applied.load()))
+	f.loading.Advance(int64(f.index - before))
 	return responses
 }
 
@@ -200,8 +207,14 @@ func (f *raftFSM) Restore(source io.ReadCloser) error {
 		_, err := io.Copy(io.Discard, source)
 		return err
 	}
-	if err := f.sm.Restore(source, h.GetAppliedIndex(), h.GetAppliedTerm()); err != nil {
-		return fmt.Errorf("restore the state machine: %w", err)
+	f.restoring()
+	defer f.loading.End()
+	if err := f.sm.Restore(f.loading.Reader(source), h.GetAppliedIndex(), h.GetAppliedTerm()); err != nil {
+		err = fmt.Errorf("restore the state machine: %w", err)
+		if errors.Is(err, ErrStateLost) {
+			f.stopNodeOnFailure(err)
+		}
+		return err
 	}
 	f.table.restore(h.GetMembers(), h.GetRemovedIds())
 	f.index, f.term = h.GetAppliedIndex(), h.GetAppliedTerm()

@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hydrastore/hydrastore/cluster/clusterpb"
+	"github.com/hydrastore/hydrastore/internal/progress"
 )
 
 // recordingFSM is a StateMachine that records its calls.
@@ -70,7 +72,7 @@ func testMachine(sm StateMachine) (*raftFSM, *[]error) {
 	var fatal []error
 	return &raftFSM{
 		sm: sm, self: "a", clusterID: func() string { return "c1" }, table: newMemberTable(), applied: new(appliedIndex),
-		readBarrier: new(readBarrier),
+		readBarrier: new(readBarrier), loading: new(progress.Tracker), restoring: func() {},
 		established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { fatal = append(fatal, err) },
 	}, &fatal

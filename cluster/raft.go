@@ -52,6 +52,7 @@ func (c *Cluster) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
+	c.loading.Begin(c.log, "replaying the log", int64(r.LastIndex()-min(r.LastIndex(), c.applied.load())))
 	c.measureDiskSpace() // before the first write is accepted
 	c.raft.Store(r)
 	if c.ctx.Err() != nil { // Shutdown may have missed this instance
@@ -88,6 +89,11 @@ func (c *Cluster) newRaft(rc *raft.Config) (r *raft.Raft, err error) {
 	}()
 	log := c.transport.WithParallelAppend(meteredLog{c.store.LogStore(), &c.appending})
 	return raft.NewRaft(rc, c.fsm, log, c.store.StableStore(), c.store.SnapshotStore(), c.transport)
+}
+
+// onRestoring is called on the apply goroutine, or by newRaft, before a snapshot is loaded.
+func (c *Cluster) onRestoring() {
+	c.loading.Begin(c.log, "loading a snapshot", c.store.NewestSnapshotBytes())
 }
 
 // isLeaderOfPeer reports whether this node is the leader in term and id is a member. It is a

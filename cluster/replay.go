@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/progress"
 )
 
 // replayBatch is how many entries Replay applies at once.
@@ -47,7 +48,7 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 	r.fsm = &raftFSM{
 		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table, applied: new(appliedIndex),
 		readBarrier: new(readBarrier), established: func(Leadership) {}, configured: func(raft.Configuration) {},
-		fatal: func(err error) { r.failure = err },
+		fatal: func(err error) { r.failure = err }, loading: new(progress.Tracker), restoring: func() {},
 	}
 	err = errors.Join(r.run(), store.Close())
 	out = ReplayResult{ClusterID: id.ClusterID, NodeID: id.NodeID, Index: r.fsm.index}

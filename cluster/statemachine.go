@@ -1,6 +1,9 @@
 package cluster
 
-import "io"
+import (
+	"errors"
+	"io"
+)
 
 // StateMachine is the application state that the cluster replicates.
 //
@@ -22,10 +25,15 @@ type StateMachine interface {
 	// Snapshot is written concurrently with later applies.
 	Snapshot() (Snapshot, error)
 
-	// Restore builds a new state from r and then swaps it in; readers see the old state until then. index and term are
-	// those of the snapshot's last entry. On error the current state must be unchanged.
+	// Restore replaces the state with the snapshot in r, which is on this node's disk and matches its checksum. index and
+	// term are those of the snapshot's last entry. On error the current state must be unchanged, unless the error wraps
+	// ErrStateLost.
 	Restore(r io.Reader, index, term uint64) error
 }
+
+// ErrStateLost is for a StateMachine.Restore that has failed and left no usable state. Config.Fatal is called and
+// nothing more is applied.
+var ErrStateLost = errors.New("the node must restart")
 
 // Entry is one committed application entry.
 type Entry struct {
@@ -39,7 +47,8 @@ type Entry struct {
 
 // Snapshot is the state of a StateMachine at one index.
 type Snapshot interface {
-	// WriteTo writes the state. It is called at most once, on its own goroutine, concurrently with Apply.
+	// WriteTo writes the state. It is called at most once, on its own goroutine, concurrently with Apply. Its writer never
+	// waits for Apply.
 	io.WriterTo
 	// Release is called exactly once when the snapshot is no longer needed, even if it was never written.
 	Release()

@@ -18,7 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-const crawledNodeMiB = 700
+const crawledNodeMiB = 512
 
 // The peak resident memory of a node, which the kernel records, stands in for a cgroup: tests have no right to create
 // one. HYDRASTORE_CRAWL_MB sets the volume.
@@ -31,7 +31,7 @@ func TestCrawler_ExhaustsOnlyItsOwnQuota(t *testing.T) {
 	}}).bootstrap(3)
 	leader := c.leader(c.admin())
 	staying, rejoining := (leader+1)%3, (leader+2)%3
-	site, other := c.addApplication("site", "--max-memory", "96MiB"), c.addApplication("other")
+	site, other := c.addApplication("site", "--max-memory", "160MiB"), c.addApplication("other")
 	library := c.redisClient(staying, site)
 	const users = 100
 	for i := range users {
@@ -71,8 +71,8 @@ func TestCrawler_ExhaustsOnlyItsOwnQuota(t *testing.T) {
 	used := c.metric(rejoining, `hydrastore_application_memory_bytes{application="site"}`)
 	evicted := c.metric(rejoining, `hydrastore_application_incidents_total{application="site",kind="evicted"}`)
 	budget := c.metric(rejoining, "hydrastore_memory_budget_bytes")
-	if used < 95<<20 || used > 96<<20 || evicted == 0 || budget != 148<<20 {
-		t.Errorf("got %.0f bytes, %.0f evictions, a budget of %.0f; want 96 MiB, some, 148 MiB", used, evicted, budget)
+	if used < 159<<20 || used > 160<<20 || evicted == 0 || budget != 224<<20 {
+		t.Errorf("got %.0f bytes, %.0f evictions, a budget of %.0f; want 160 MiB, some, 224 MiB", used, evicted, budget)
 	}
 }
 

@@ -21,7 +21,7 @@ const (
 )
 
 // Apply applies one log entry. After an error the state is unchanged, and the node must stop because it cannot follow
-// the log. Apply does not retain data.
+// the log. Apply does not retain data. It may wait for a PacedSnapshot.
 func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	s := stateOf(m)
 	if index <= s.index {
@@ -38,7 +38,9 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	if err := s.staging.Assemble(e); err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
+	s.boundRetention()
 	m.beginEntry(index, e)
+	m.compact(len(data))
 	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}
 	out.Ended = m.removeEnded(cmp.Or(int(e.MaxRemovals), m.removalsPerEntry))
 	out.Batches = m.applyBatches(term, e.Batches, commands)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -35,7 +36,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 		return err
 	}
 	if err := cmp.Or(s.checkDelegation(c, presented.slot),
-		s.checkMemoryGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
+		s.checkMemoryGrowth(budget.SessionRecordBytes+len(c.UserAgent))); err != nil {
 		return err
 	}
 	if s.sessions.isKeyTaken(key) || s.sessions.findByID(id) != 0 {

@@ -74,10 +74,18 @@ func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExp
 	if r.flags == 0 {
 		return p.expiries(r, r.lastUseMS)
 	}
+	x, claimsExpiryMS := t.sessions.optionalFieldsOf(r), forever
+	if r.isFromProvider() {
+		claimsExpiryMS = t.sessions.claimsExpiryMS(x)
+	}
+	return p.sessionExpiries(r, x, claimsExpiryMS)
+}
+
+// sessionExpiries returns the expiries of a session of this policy, which need not be stored.
+func (p *policy) sessionExpiries(r *sessionRec, x optionalFields, claimsExpiryMS int64) sessionExpiries {
 	if r.isPermanent() {
 		return sessionExpiries{idle: forever, inactive: forever, absolute: forever}
 	}
-	x := t.sessions.optionalFieldsOf(r)
 	if r.isDelegated() { // it otherwise ends with its parent
 		return sessionExpiries{idle: x.idleExpiry(r.lastUseMS), inactive: forever, absolute: forever}
 	}
@@ -85,8 +93,8 @@ func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExp
 	if r.hasIdleOverride() {
 		e.idle = x.idleExpiry(r.lastUseMS)
 	}
-	if r.isFromProvider() && t.sessions.claimsExpiryMS(x) < e.absolute {
-		e.absolute, e.byClaims = t.sessions.claimsExpiryMS(x), true
+	if r.isFromProvider() && claimsExpiryMS < e.absolute {
+		e.absolute, e.byClaims = claimsExpiryMS, true
 	}
 	return e
 }
@@ -151,7 +159,7 @@ func (t *sessionTimers) schedule(slot sessionSlot) {
 	case x.idleMS != 0:
 		p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 	}
-	if r.hasIdleOverride() || r.isTickled() {
+	if r.isTickled() {
 		p.inactive.push(slot, r.lastActivity(x))
 	}
 	if r.hasIdleOverride() {
@@ -179,7 +187,7 @@ func (t *sessionTimers) unschedule(slot sessionSlot) {
 	case t.sessions.optionalFieldsOf(r).idleMS != 0:
 		p.overridden.remove(slot)
 	}
-	if r.hasIdleOverride() || r.isTickled() {
+	if r.isTickled() {
 		p.inactive.remove(slot)
 	}
 	if r.hasIdleOverride() {
@@ -236,10 +244,10 @@ type sessionDeadline struct {
 // absolute expiry A(s). In each heap, a finite expiry is a strictly increasing function of the key:
 // slidingTimeout.expiry adds one constant above lapsed and a smaller one below it, the past lifetimes ascend, and in
 // overridden the key is the expiry. So a heap's order (key, id) equals the order (expiry, id), and its head is its
-// minimum pair. If the last use was an activity, the idle heap yields J. Otherwise it yields a time later than J(s),
-// which is harmless, because the inactive heap yields J(s) itself. The minimum over the heads is therefore the minimum
-// of all pairs (I, id), (J, id) and (A, id), which is the minimum (deadline, id). The result does not depend on the
-// order in which the heaps were built.
+// minimum pair. If the last use was an activity, the heap idle or recent yields J. Otherwise it yields a time later
+// than J(s), which is harmless, because the heap inactive yields J(s) itself. The minimum over the heads is therefore
+// the minimum of all pairs (I, id), (J, id) and (A, id), which is the minimum (deadline, id). The result does not
+// depend on the order in which the heaps were built.
 func (ps *policyTable) nextToExpire() (d sessionDeadline, ok bool) { return earliestDeadline(ps.all()) }
 
 // earliestDeadline returns the session that expires first among the given policies, with its deadline.
@@ -268,6 +276,9 @@ func earliestDeadline(candidates []*policy) (d sessionDeadline, ok bool) {
 		}
 		if slot, use, found := p.idle.min(); found {
 			consider(p, slot, min(p.idleTimeout.expiry(use), p.inactivityTimeout.expiry(use)))
+		}
+		if slot, use, found := p.recent.min(); found {
+			consider(p, slot, p.inactivityTimeout.expiry(use))
 		}
 		if slot, activity, found := p.inactive.min(); found {
 			consider(p, slot, p.inactivityTimeout.expiry(activity))

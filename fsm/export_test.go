@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -26,11 +28,70 @@ type exported struct {
 	sessions  []fsm.ExportedSession
 }
 
-func exportOf(m *fsm.Machine) exported {
+func newExport(snapshot []byte) (*fsm.Export, error) {
+	return fsm.NewExport(func() (io.Reader, error) { return bytes.NewReader(snapshot), nil })
+}
+
+func openExport(t testing.TB, m *fsm.Machine) *fsm.Export {
+	t.Helper()
+	e, err := newExport(snapshotOf(t, m))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func readExport(t testing.TB, e *fsm.Export) exported {
+	t.Helper()
 	byName := func(a, b *fsmpb.StoredUser) int { return cmp.Compare(a.Name, b.Name) }
-	return exported{
-		cluster: m.ExportClusterConfig(), revisions: m.ExportPolicyRevisions(),
-		users: slices.SortedFunc(m.ExportUsers(), byName), sessions: slices.Collect(m.ExportSessions()),
+	out := exported{
+		cluster: e.ClusterConfig(), revisions: e.PolicyRevisions(),
+		users: slices.SortedFunc(e.Users(), byName), sessions: slices.Collect(e.Sessions()),
+	}
+	if err := e.Err(); err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func exportOf(t testing.TB, m *fsm.Machine) exported {
+	t.Helper()
+	return readExport(t, openExport(t, m))
+}
+
+// Not parallel: it measures the heap.
+func TestExport_DoesNotLoadTheState(t *testing.T) {
+	a := newShop(t, fsm.Options{})
+	a.fill(sessionsOfUsers(200), 5000)
+	a.fill(plainKeys(200), 5000)
+	data, stateBytes := snapshotOf(t, a.m), a.m.MemoryBytes()
+	before := liveHeapBytes()
+	e, err := newExport(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if held := liveHeapBytes() - before; held > stateBytes/10 {
+		t.Errorf("the export holds %d bytes of a state of %d", held, stateBytes)
+	}
+	all := readExport(t, e)
+	if keys := slices.Collect(e.Keys()); len(all.sessions) != 5001 || len(all.users) != 5001 || len(keys) < 5000 {
+		t.Errorf("exported %d sessions, %d users and %d keys", len(all.sessions), len(all.users), len(keys))
+	}
+	runtime.KeepAlive(a)
+}
+
+func TestImporter_ReportsThatItsSourceFailed(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	data := snapshotOf(t, a.m)
+	e, err := fsm.NewExport(func() (io.Reader, error) { return bytes.NewReader(data), nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	data = data[:len(data)/2]
+	discard := func(*fsmpb.Command) error { return nil }
+	if backup.NewImporter(e, backup.Options{}).Import(fsm.MigrationStatus{}, 2000, discard) == nil {
+		t.Error("the import of a truncated snapshot has succeeded")
 	}
 }
 
@@ -52,7 +113,7 @@ func (m *model) exportable(s *modelSession) bool {
 
 func compareExports(t *testing.T, got *fsm.Machine, want *model) {
 	t.Helper()
-	e := exportOf(got)
+	e := exportOf(t, got)
 	moved := want.of(want.exportable)
 	if len(e.sessions) != len(moved) || len(e.users) != len(want.users) {
 		t.Fatalf(
@@ -147,7 +208,7 @@ func (u *modelUser) asMoved(created int64) *fsmpb.StoredUser {
 // importFrom imports a machine's state into a cluster, up to but excluding the finish.
 func importFrom(l *log, from *fsm.Machine, o backup.Options) *backup.Importer {
 	l.t.Helper()
-	c := backup.NewImporter(from, o)
+	c := backup.NewImporter(openExport(l.t, from), o)
 	l.must(c.BeginImportCommand(l.m.RestoreGeneration()))
 	if err := c.Import(l.m.MigrationStatus(), 2000, func(c *fsmpb.Command) error {
 		l.must(c)
@@ -205,18 +266,18 @@ func TestMigration_PreservesBehaviour(t *testing.T) {
 			if now = first.m.MigrationStatus(); now.Phase != fsm.PhaseClosed {
 				t.Fatalf("not closed: %+v", now)
 			}
-			want := exportOf(first.m)
+			want := exportOf(t, first.m)
 			first.clock += int64(h.IntN(20_000))
 			first.apply()
 			before.apply(first.index, first.clock, nil)
-			wantSameExport(t, exportOf(first.m), want)
+			wantSameExport(t, exportOf(t, first.m), want)
 
 			second := newLog(t, o)
 			second.clock = first.m.MigrationStatus().AtMS
 			importFrom(second, first.m, backup.Options{Restart: true, Origin: "first"})
-			wantSameExport(t, exportOf(second.m), want)
+			wantSameExport(t, exportOf(t, second.m), want)
 			second.m = restored(t, snapshotOf(t, second.m), o)
-			wantSameExport(t, exportOf(second.m), want)
+			wantSameExport(t, exportOf(t, second.m), want)
 			now = second.m.MigrationStatus()
 			second.must(finishImport("first", uint64(now.Accounts), uint64(now.Sessions)))
 			before.banRevoked()
@@ -353,7 +414,7 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 // wantRestored compares a restored cluster with the source of the backup.
 func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Importer, o backup.Options) {
 	t.Helper()
-	into, want, have := got.MigrationStatus(), exportOf(from), exportOf(got)
+	into, want, have := got.MigrationStatus(), exportOf(t, from), exportOf(t, got)
 	later := int64(0)
 	if o.Extend {
 		later = into.AtMS - from.ClockMS()

@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"testing"
 
@@ -76,8 +77,8 @@ func applyAnything(t *testing.T, entries [][]byte, data []byte) {
 	}
 }
 
-// Any input either restores or fails without changing anything. Checksums are repaired so that the fuzzer reaches the
-// record decoders.
+// Any input restores, fails without changing anything, or reports that the state is lost. Checksums are repaired so
+// that the fuzzer reaches the record decoders.
 func FuzzRestore(f *testing.F) {
 	data := sample(f)
 	f.Add(data)
@@ -95,13 +96,16 @@ func FuzzRestore(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, d := range [][]byte{data, withValidChecksums(data)} {
+			if e, err := newExport(d); err == nil {
+				readExport(t, e)
+			}
 			m := fsm.New(fsm.Options{})
 			if _, err := m.Apply(1, term, encode(t, start, create(trustedLogin(1, "ann")))); err != nil {
 				t.Fatal(err)
 			}
 			before := snapshotOf(t, m)
 			if err := m.Restore(bytes.NewReader(d)); err != nil {
-				if !bytes.Equal(snapshotOf(t, m), before) {
+				if !errors.Is(err, fsm.ErrStateLost) && !bytes.Equal(snapshotOf(t, m), before) {
 					t.Fatalf("%v: the old state has changed", err)
 				}
 				continue

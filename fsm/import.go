@@ -81,7 +81,7 @@ func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 		sealLast:   s.seals.LastID() + c.LastSealKey,
 	}
 	s.emitMigrationEvent(EventImportBegun)
-	s.clearForImport()
+	s.discardContent(s.clearForImport)
 	s.installClusterConfig(c, in)
 	s.emitImportEvents(policiesBefore, limitsBefore)
 }

@@ -289,7 +289,8 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 		m.Stats().GraceSessions == 0 {
 		t.Fatalf("the sample has too little: %+v", m.Stats())
 	}
-	before, history, seq, version := m.Stats(), m.RestoreGeneration(), m.LastSessionSeq(), m.ExportClusterConfig().Version
+	before, history, seq := m.Stats(), m.RestoreGeneration(), m.LastSessionSeq()
+	version := exportOf(t, m).cluster.Version
 	c := smallImport("source")
 	c.History = history
 	l.wantCode(beginImport(proto.Clone(c).(*fsmpb.BeginImport)), codeConflict)
@@ -318,7 +319,7 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 		t.Errorf("left: %+v", st)
 	}
 	if st.AttemptCounters != before.AttemptCounters || m.LastSessionSeq() != seq ||
-		m.ExportClusterConfig().Version < version {
+		exportOf(t, m).cluster.Version < version {
 		t.Errorf("%d counters of %d, sequence number %d of %d", st.AttemptCounters, before.AttemptCounters,
 			m.LastSessionSeq(), seq)
 	}

@@ -53,7 +53,7 @@ func ErrValueTooLarge(maxBytes int) keyspace.Error { return appdb.ErrValueTooLar
 // leaves other transactions as they are. args are those of the first operation.
 func EncodeStoredValue(tx *fsmpb.Transaction, args []string) { appdb.EncodeStoredValue(tx, args) }
 
-// SessionKeyBytes returns what a session key counts against its application's quota.
+// SessionKeyBytes returns what a session key counts against its application's quota, if its user's id is a UUID.
 func SessionKeyBytes(name string, v keyspace.Value) int64 { return appdb.SessionKeyBytes(name, v) }
 
 // MaxWorkOf returns the most work that apply does for a transaction.

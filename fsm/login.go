@@ -3,8 +3,10 @@ package fsm
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/idempotency"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -111,8 +113,7 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 			return err
 		}
 	}
-	bytes := sessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT() + s.pinGrowthBytes(c, &l)
-	if err := s.checkMemoryGrowth(bytes); err != nil && !l.isByAdmin() {
+	if err := s.checkMemoryGrowth(s.loginGrowthBytes(c, &l)); err != nil && !l.isByAdmin() {
 		return err
 	}
 	victims, err := s.planQuotaEviction(userGrowth{
@@ -235,4 +236,13 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sess
 func errProviderIdentityForbidden() *session.Error {
 	return &session.Error{Code: session.CodeForbidden, Field: "identity",
 		Message: "only services and admins may specify a user's identity at an identity provider"}
+}
+
+// loginGrowthBytes returns about how much memory a login adds.
+func (s *state) loginGrowthBytes(c *fsmpb.CreateSession, l *loginRequest) int {
+	bytes := budget.SessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT()
+	if l.user == 0 {
+		bytes += budget.UserRecordBytes + int(mem.BlobSize(len(c.User)))
+	}
+	return bytes + s.pinGrowthBytes(c, l)
 }

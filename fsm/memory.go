@@ -5,13 +5,6 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The memory of a record, including its index entries but not its variable-length data (see DESIGN.md). These constants
-// are part of the replicated rules.
-const (
-	sessionRecordBytes = 280
-	userRecordBytes    = 128
-)
-
 // NodeMemory is the memory that a node has reported. The zero value stands for no report.
 type NodeMemory = budget.NodeMemory
 
@@ -31,7 +24,7 @@ func (m *Machine) MemoryBytes() int64 {
 func (s *state) sessionAndUserBytes() int64 {
 	users := s.users.count()
 	pinBytes := int64(len(s.users.bySubject)) * pinIndexBytes
-	return s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes + pinBytes
+	return s.arena.Bytes + int64(s.sessions.n)*budget.SessionRecordBytes + int64(users)*budget.UserRecordBytes + pinBytes
 }
 
 // UserMemoryUsage returns the fraction of their part of the budget that users and native sessions hold, or 0 if there
@@ -47,8 +40,8 @@ func (m *Machine) UserMemoryUsage() float64 {
 }
 
 // userMemory returns the bytes of all data outside applications, and the part of the budget that the applications'
-// quotas leave for it. That is at least a quarter, even while applications exceed quotas that have shrunk. changed is
-// as for appdb.Table.ReservedBytes.
+// quotas leave for it. That is at least budget.Table.MinUsersBytes, even while applications exceed quotas that have
+// shrunk. changed is as for appdb.Table.ReservedBytes.
 func (s *state) userMemory(changed *session.Application) (used, available int64) {
 	total, ofApplications := s.applications.MemoryBytes()
 	reserved := max(ofApplications, s.applications.ReservedBytes(changed))

@@ -1,6 +1,10 @@
 package fsm_test
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -23,8 +27,8 @@ func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
 		node, departed string
 		mib, budgetMiB int64
 	}{
-		{"a", "", 1024, 256}, {"b", "", 4096, 256}, {"c", "", 256, 16}, {"c", "", 700, 148},
-		{"b", "a", 4096, 148}, {"b", "c", 4096, 1280},
+		{"a", "", 1024, 672}, {"b", "", 16384, 672}, {"c", "", 256, 16}, {"c", "", 512, 224},
+		{"b", "a", 16384, 224}, {"b", "c", 16384, 13440},
 	} {
 		l.origin = step.node
 		l.must(reportMemory(step.mib<<20, step.departed))
@@ -50,6 +54,113 @@ func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
 			if l.m.MemoryBytes() != want {
 				t.Fatalf("seed %d, entry %d: got %d bytes after a restore, want %d", seed, l.index, l.m.MemoryBytes(), want)
 			}
+		}
+	}
+}
+
+// liveHeapBytes returns the size of the reachable objects of the process. Its callers must not be parallel tests.
+func liveHeapBytes() int64 {
+	runtime.GC()
+	runtime.GC() // sync.Pool keeps its objects for one cycle
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// workload returns the command that stores the nth record.
+type workload func(n int) *fsmpb.Command
+
+func ofShop(op *fsmpb.Operation, n int) *fsmpb.Command {
+	return transact(&fsmpb.Transact{Caller: callerKey(0), Transactions: []*fsmpb.Transaction{transaction(1000+n, op)}})
+}
+
+// noise returns bytes that do not compress.
+func noise(n, length int) string {
+	b := make([]byte, length)
+	_, _ = rand.NewChaCha8(keyOf(n)).Read(b) // never fails
+	return string(b)
+}
+
+func sessionsOfUsers(valueBytes int) workload {
+	return func(n int) *fsmpb.Command {
+		return ofShop(overwrite(n, noise(n, valueBytes), fmt.Sprint("shop/", n)), n)
+	}
+}
+
+func plainKeys(valueBytes int) workload {
+	return func(n int) *fsmpb.Command {
+		return ofShop(operation("set", fmt.Sprint("cache:", n), noise(n, valueBytes), "ex", "600"), n)
+	}
+}
+
+// fill applies the first count commands of a workload, without keeping the entries.
+func (l *log) fill(w workload, count int) {
+	l.t.Helper()
+	l.applyEach(w, rand.New(rand.NewPCG(uint64(count), l.index)).Perm(count))
+}
+
+func (l *log) applyEach(w workload, numbers []int) {
+	l.t.Helper()
+	for batch := range slices.Chunk(numbers, 50) {
+		var commands []*fsmpb.Command
+		for _, n := range batch {
+			commands = append(commands, w(n+1))
+		}
+		for _, r := range l.apply(commands...).Batches[0].Results {
+			failed := r.GetTransact() != nil && fsm.TxOutcomeFromProto(r.GetTransact().Outcomes[0]).Err != nil
+			if failed || codeOf(r) != codeOK {
+				l.t.Fatalf("entry %d: %v", l.index, r)
+			}
+		}
+		l.entries = nil
+	}
+}
+
+// Data may use most of a node's memory, so no kind of it may take much more than it counts. Not parallel: it measures
+// the heap.
+func TestMemoryBytes_CoverTheHeap(t *testing.T) {
+	const count = 20_000
+	elements := func(command string, perKey int, args func(n int) []string) workload {
+		return func(n int) *fsmpb.Command {
+			return ofShop(operation(command, append([]string{fmt.Sprint("key:", n/perKey)}, args(n)...)...), n)
+		}
+	}
+	one := func(n int) []string { return []string{noise(n, 33)} }
+	pair := func(n int) []string { return []string{fmt.Sprint(n), noise(n, 33)} }
+	entry := func(n int) []string { return []string{"*", "field", noise(n, 33)} }
+	cases := map[string]workload{
+		"sessions of users":  sessionsOfUsers(10),
+		"anonymous sessions": func(n int) *fsmpb.Command { return ofShop(overwrite(n, "cart", ""), n) },
+		"sessions of users with long names": func(n int) *fsmpb.Command {
+			return ofShop(overwrite(n, "cart", fmt.Sprintf("shop/%0100d", n)), n)
+		},
+		"logins": func(n int) *fsmpb.Command { return create(trustedLogin(n, fmt.Sprint("user", n))) },
+		"logins with addresses": func(n int) *fsmpb.Command {
+			c := trustedLogin(n, fmt.Sprint("user", n/2))
+			c.Address = bytesOf(idOf(-n / 2))
+			return create(c)
+		},
+		"short strings": plainKeys(1),
+		"long strings":  plainKeys(1025),
+	}
+	for _, perKey := range []int{1, 5, count} {
+		cases[fmt.Sprint("hashes of ", perKey)] = elements("hset", perKey, pair)
+		cases[fmt.Sprint("sorted sets of ", perKey)] = elements("zadd", perKey, pair)
+		cases[fmt.Sprint("sets of ", perKey)] = elements("sadd", perKey, one)
+		cases[fmt.Sprint("lists of ", perKey)] = elements("rpush", perKey, one)
+		cases[fmt.Sprint("streams of ", perKey)] = elements("xadd", perKey, entry)
+	}
+	for name, w := range cases {
+		a := newShop(t, fsm.Options{})
+		heap, accounted := liveHeapBytes(), a.m.MemoryBytes()
+		a.fill(w, count)
+		heap, accounted = liveHeapBytes()-heap, a.m.MemoryBytes()-accounted
+		t.Logf("%s take %d bytes each, and count %d", name, heap/count, accounted/count)
+		if charged := a.m.Applications()[0].Usage.MemoryBytes; charged > 0 && charged < accounted {
+			t.Errorf("%s count %d bytes each, but only %d against the quota", name, accounted/count, charged/count)
+		}
+		if heap > accounted+accounted/16 {
+			t.Errorf("%s take %d bytes each, but count %d", name, heap/count, accounted/count)
 		}
 	}
 }

@@ -49,7 +49,7 @@ type MigrationStatus struct {
 	// highest ID of an imported seal key, after the offset; higher IDs were added by this cluster's nodes
 	SealLast uint32
 	Accounts int
-	Sessions int // stored, including ended ones that ExportSessions omits
+	Sessions int // stored, including ended ones that Export.Sessions omits
 }
 
 // migrationState is the replicated state of migrations and restores.

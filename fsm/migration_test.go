@@ -98,7 +98,7 @@ func TestMigration_ClosedClusterIsFrozen(t *testing.T) {
 		if clock := l.m.ClockMS(); clock != l.clock {
 			t.Errorf("%s: the clock stands at %d, want %d", name, clock, l.clock)
 		}
-		if page := exportOf(l.m).sessions; len(page) != 1 {
+		if page := exportOf(t, l.m).sessions; len(page) != 1 {
 			t.Errorf("%s: %d sessions are exported, want 1: it lived at the time", name, len(page))
 		}
 	}
@@ -217,7 +217,7 @@ func TestMigration_BackToSource(t *testing.T) {
 func TestExport_ReturnsCopies(t *testing.T) {
 	t.Parallel()
 	l := restored(t, sample(t), fsm.Options{})
-	before, e := snapshotOf(t, l), exportOf(l)
+	before, e := snapshotOf(t, l), exportOf(t, l)
 	messages := []proto.Message{e.cluster}
 	for _, u := range e.users {
 		messages = append(messages, u)

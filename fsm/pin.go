@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -89,7 +90,7 @@ func (s *state) pinGrowthBytes(c *fsmpb.CreateSession, l *loginRequest) int {
 	if l.pin == (session.Pin{}) || s.users.hasPin(l.user) {
 		return 0
 	}
-	return userRecordBytes + pinIndexBytes + len(c.User) + len(encodePin(l.pin))
+	return budget.UserRecordBytes + pinIndexBytes + len(c.User) + len(encodePin(l.pin))
 }
 
 // createPinnedAccount creates the account of a user that checkPin has accepted.

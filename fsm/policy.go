@@ -29,11 +29,10 @@ type policy struct {
 
 	idle       deadlineHeap // by last use: sessions without a per-session idle timeout
 	overridden deadlineHeap // by idle expiry: sessions with one
-	recent     deadlineHeap // by last use, for eviction: sessions that are not in the idle heap
+	recent     deadlineHeap // by last use: sessions with one
 	absolute   deadlineHeap // by creation: all non-permanent sessions
-	// by last user activity: sessions whose inactivity deadline cannot be derived from the idle heap
-	inactive  deadlineHeap
-	permanent int
+	inactive   deadlineHeap // by last user activity: sessions whose last use was a tickle
+	permanent  int
 }
 
 func newPolicy(p session.Policy, sessions *sessionTable) *policy {
@@ -80,8 +79,10 @@ func (p *policy) updateTimeouts(n session.Policy, clock int64) bool {
 	}
 	_, oldest, hasSessions := p.idle.min()
 	p.idleTimeout.setSpan(use, clock, oldest, hasSessions)
-	if _, inactive, some := p.inactive.min(); some && (!hasSessions || inactive < oldest) {
-		oldest, hasSessions = inactive, true
+	for _, h := range []*deadlineHeap{&p.recent, &p.inactive} {
+		if _, activity, some := h.min(); some && (!hasSessions || activity < oldest) {
+			oldest, hasSessions = activity, true
+		}
 	}
 	p.inactivityTimeout.setSpan(activity, clock, oldest, hasSessions)
 	p.setTimeouts(n)

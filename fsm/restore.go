@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -18,36 +19,76 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Restore replaces the state with a snapshot, which it reads exactly to its end. It builds the new state first, with
-// bounded extra memory, so the old state is kept on error. The error for an invalid record names its position and kind,
-// the field and the reason.
+// ErrStateLost means that Restore has failed after it discarded the old state. The process must exit: the Machine stays
+// locked, because a reader would take a partial state for logouts.
+var ErrStateLost = errors.New("the old state is already discarded")
+
+// Restore replaces the state with a snapshot, which it reads exactly to its end. The error for an invalid record names
+// its position and kind, the field and the reason.
+//
+// Two states need not fit into memory. Once it has accepted the snapshot's header, Restore cancels the running
+// snapshots and discards a state that has applied an entry. Reads then block until it returns, and any error wraps
+// ErrStateLost. The caller should therefore verify r's checksums first (see CopySnapshot), and reject requests while
+// Summary.Loading is set. After any other error, the state is unchanged.
 func (m *Machine) Restore(r io.Reader) error {
 	b := &snapshotRestorer{state: emptyState(m.seed, m.observers)}
-	if err := b.readSnapshot(r); err != nil {
-		return fmt.Errorf("restore state: %w", err)
+	loading := m.Summary()
+	loading.Loading = true
+	m.summary.Store(&loading)
+	discarded := false
+	if stateOf(m).index > 0 {
+		b.onHeader = func() {
+			m.lockAndDiscardState()
+			discarded = true
+		}
 	}
-	m.withWriteLock(func() {
-		m.current = b.state
-		m.publishSummary()
-		m.restores++
-		m.observers.listeners.NotifyGap()
-	})
+	err := b.readRecords(r)
+	if err == nil {
+		err = b.finish()
+	}
+	switch {
+	case err != nil && discarded:
+		return fmt.Errorf("restore state: %w, and %w", err, ErrStateLost)
+	case err != nil:
+		m.withWriteLock(m.publishSummary)
+		return fmt.Errorf("restore state: %w", err)
+	case !discarded:
+		m.mu.Lock()
+	}
+	defer m.mu.Unlock()
+	m.current = b.state
+	m.publishSummary()
+	m.restores++
+	m.observers.listeners.NotifyGap()
 	return nil
+}
+
+func (m *Machine) lockAndDiscardState() {
+	m.mu.Lock()
+	stateOf(m).cancelSnapshots()
+	m.current = nil
+}
+
+// CopySnapshot copies a snapshot, which it reads exactly to its end, and verifies its version and checksums.
+func CopySnapshot(w io.Writer, r io.Reader) error {
+	return block.Read(io.TeeReader(r, w), func(block.RecordKind, []byte) error { return nil })
 }
 
 // snapshotRestorer builds a state from a snapshot. Checksums detect corruption, but it validates every record all the
 // same, and rejects a state that no log can produce. After an error the state is unusable.
 type snapshotRestorer struct {
 	*state
-	decoders table.Decoders // nil until the header is read
-	records  recordDecoder
+	decoders  table.Decoders // nil until the header is read
+	overrides table.Decoders // replace some of decoders; may be nil
+	onHeader  func()         // is called once the header is accepted; may be nil
+	records   recordDecoder
 	// lastSeq is that of the header. Until the restore ends, sessions.lastSeq is that of the last restored session.
 	lastSeq        uint64
 	lastUserSerial uint64     // of the last restored user
 	purges         []userSlot // the users whose revoked sessions await removal
 }
 
-func (b *snapshotRestorer) readSnapshot(r io.Reader) error {
+func (b *snapshotRestorer) readRecords(r io.Reader) error {
 	count := 0
 	err := block.Read(r, func(kind block.RecordKind, record []byte) error {
 		count++
@@ -56,10 +97,10 @@ func (b *snapshotRestorer) readSnapshot(r io.Reader) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return err
+	if err == nil && b.decoders == nil {
+		return errors.New("snapshot is corrupt: it has no header")
 	}
-	return b.finish()
+	return err
 }
 
 func (b *snapshotRestorer) restoreRecord(kind block.RecordKind, record []byte) *session.Error {
@@ -110,7 +151,11 @@ func (b *snapshotRestorer) restoreHeader(record []byte) *session.Error {
 	}
 	decoders[block.Users] = b.restoreUser
 	decoders[block.Sessions] = b.restoreSession
+	maps.Copy(decoders, b.overrides)
 	b.decoders = decoders
+	if b.onHeader != nil {
+		b.onHeader()
+	}
 	return nil
 }
 
@@ -220,9 +265,6 @@ func (b *snapshotRestorer) restoreSession(record []byte) *session.Error {
 
 // finish runs the checks that need the complete state, and rebuilds the purge queue and the list of orphans.
 func (b *snapshotRestorer) finish() error {
-	if b.decoders == nil {
-		return errors.New("snapshot is corrupt: it has no header")
-	}
 	turn := func(slot userSlot) uint64 { return b.users.revocationsOf(b.users.at(slot)).purgeTurn }
 	slices.SortFunc(b.purges, func(x, y userSlot) int { return cmp.Compare(turn(x), turn(y)) })
 	for i, slot := range b.purges {

@@ -3,7 +3,9 @@ package fsm_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -16,18 +18,34 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/session"
 )
 
-// wantRestoreRejected checks that Restore fails and keeps the old state.
+// wantRestoreRejected checks that Restore fails. It must leave an empty machine usable, and a copy of m unchanged
+// unless it reports that the state is lost.
 func wantRestoreRejected(t *testing.T, m *fsm.Machine, data []byte) {
 	t.Helper()
-	before := snapshotOf(t, m)
-	err := m.Restore(bytes.NewReader(data))
-	if err == nil || !strings.HasPrefix(err.Error(), "restore state: ") {
-		t.Fatalf("restored %d bytes of corrupt data: %v", len(data), err)
+	for _, m := range []*fsm.Machine{fsm.New(fsm.Options{}), restored(t, snapshotOf(t, m), fsm.Options{})} {
+		before, hasApplied := snapshotOf(t, m), m.Index() > 0
+		err := m.Restore(bytes.NewReader(data))
+		if err == nil || !strings.HasPrefix(err.Error(), "restore state: ") {
+			t.Fatalf("restored %d bytes of corrupt data: %v", len(data), err)
+		}
+		if hasApplied && errors.Is(err, fsm.ErrStateLost) && m.Summary().Loading {
+			continue
+		}
+		if m.Summary().Loading || !bytes.Equal(snapshotOf(t, m), before) {
+			t.Fatalf("%v: and the old state has changed", err)
+		}
 	}
-	if !bytes.Equal(snapshotOf(t, m), before) {
-		t.Fatalf("%v: and the old state has changed", err)
+}
+
+// wantDamageDetected checks that the damage is also found before Restore could discard a state.
+func wantDamageDetected(t *testing.T, m *fsm.Machine, data []byte) {
+	t.Helper()
+	wantRestoreRejected(t, m, data)
+	if fsm.CopySnapshot(io.Discard, bytes.NewReader(data)) == nil {
+		t.Fatalf("copied %d bytes of corrupt data", len(data))
 	}
 }
 
@@ -40,8 +58,8 @@ func TestRestore_RejectsCorruptSnapshot(t *testing.T) {
 	for range 400 {
 		flipped := bytes.Clone(data)
 		flipped[random.IntN(len(data))] ^= 1 << random.IntN(8)
-		wantRestoreRejected(t, l.m, flipped)
-		wantRestoreRejected(t, l.m, data[:random.IntN(len(data))])
+		wantDamageDetected(t, l.m, flipped)
+		wantDamageDetected(t, l.m, data[:random.IntN(len(data))])
 	}
 	for name, corrupt := range map[string][]byte{
 		"nothing":       nil,
@@ -52,7 +70,7 @@ func TestRestore_RejectsCorruptSnapshot(t *testing.T) {
 		"no trailer":    data[:len(data)-trailerBytes],
 		"twice":         append(bytes.Clone(data[:len(data)-trailerBytes]), data[12:]...),
 	} {
-		t.Run(name, func(t *testing.T) { wantRestoreRejected(t, l.m, corrupt) })
+		t.Run(name, func(t *testing.T) { wantDamageDetected(t, l.m, corrupt) })
 	}
 }
 
@@ -69,7 +87,7 @@ func TestRestore_RejectsForeignBlock(t *testing.T) {
 	l.must(touch(1))
 	two := snapshotOf(t, l.m)
 	headerEnd := func(data []byte) uint32 { return 12 + 5 + binary.LittleEndian.Uint32(data[13:]) + 4 }
-	wantRestoreRejected(t, l.m, append(bytes.Clone(two[:headerEnd(two)]), one[headerEnd(one):]...))
+	wantDamageDetected(t, l.m, append(bytes.Clone(two[:headerEnd(two)]), one[headerEnd(one):]...))
 	if err := l.m.Restore(bytes.NewReader(append(bytes.Clone(one[:headerEnd(one)]),
 		one[headerEnd(one):]...))); err != nil {
 		t.Fatal(err)
@@ -86,6 +104,48 @@ func TestRestore_StopsAtTrailer(t *testing.T) {
 	}
 	if !bytes.Equal(snapshotOf(t, m), data) {
 		t.Fatal("another state was restored")
+	}
+}
+
+// readerWithHook calls a function before it returns the second half of its data.
+func readerWithHook(data []byte, hook func()) io.Reader {
+	half := len(data) / 2
+	return io.MultiReader(bytes.NewReader(data[:half]), hookReader(hook), bytes.NewReader(data[half:]))
+}
+
+type hookReader func()
+
+func (f hookReader) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
+}
+
+// Not parallel: it measures the heap.
+func TestRestore_HoldsOneStateAndShowsNoPartialOne(t *testing.T) {
+	empty := liveHeapBytes()
+	a := newShop(t, fsm.Options{})
+	a.fill(sessionsOfUsers(4000), 4000)
+	oneState := liveHeapBytes() - empty
+	data, running := snapshotOf(t, a.m), a.m.Snapshot()
+	defer running.Release()
+	stored := make(chan int, 1)
+	err := a.m.Restore(readerWithHook(data, func() {
+		go func() { stored <- a.m.Stats().Sessions }()
+		if held := liveHeapBytes() - empty - int64(cap(data)); held > oneState*3/4 {
+			t.Errorf("halfway through, the heap has %d bytes; one state has %d", held, oneState)
+		}
+		if !a.m.Summary().Loading {
+			t.Error("the summary does not say that the state is being loaded")
+		}
+	}))
+	if err != nil || a.m.Summary().Loading {
+		t.Fatalf("got %v and %+v", err, a.m.Summary())
+	}
+	if got := <-stored; got != 4001 {
+		t.Errorf("a concurrent read saw %d sessions, want 4001", got)
+	}
+	if _, err := running.WriteTo(io.Discard); session.CodeOf(err) != session.CodeUnavailable {
+		t.Errorf("a snapshot of the discarded state: %v, want unavailable", err)
 	}
 }
 
@@ -202,8 +262,11 @@ func TestRestore_BoundsMemoryOfForgedRecords(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		wantRestoreRejected(t, l.m, forged)
+		err := fsm.New(fsm.Options{}).Restore(bytes.NewReader(forged))
 		runtime.ReadMemStats(&after)
+		if err == nil {
+			t.Errorf("%s: restored", name)
+		}
 		if got := after.TotalAlloc - before.TotalAlloc; got > maxBytes {
 			t.Errorf("%s: allocated %d bytes, want at most %d", name, got, maxBytes)
 		}

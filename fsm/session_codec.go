@@ -83,7 +83,14 @@ type decodedSession struct {
 }
 
 // decodeSession validates a session by itself. sessionImportBatch.check validates it against other sessions.
-func (s *state) decodeSession(m *fsmpb.StoredSession, b recordBounds) (n decodedSession, err *session.Error) {
+func (s *state) decodeSession(m *fsmpb.StoredSession, b recordBounds) (decodedSession, *session.Error) {
+	return s.decodeSessionOfUser(s.users.find(m.User), m, b)
+}
+
+func (s *state) decodeSessionOfUser(
+	user userSlot, m *fsmpb.StoredSession, b recordBounds,
+) (n decodedSession, err *session.Error) {
+	n.rec.user = user
 	if err := n.decodeIdentifiers(s, m, b); err != nil {
 		return n, err
 	}
@@ -122,7 +129,7 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 	if err := cmp.Or(keyErr, check.SessionID("id", m.Id)); err != nil {
 		return err
 	}
-	user := s.users.find(m.User)
+	user := n.rec.user
 	if user == 0 {
 		return session.Invalid("user", "does not exist")
 	}

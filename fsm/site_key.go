@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -41,7 +42,8 @@ func (s *state) createSiteKey(c *fsmpb.CreateSiteKey, r *fsmpb.Result) *session.
 		relations.claims = s.confirmedKeyClaims(s.sessions.relationsOf(&creator).claims)
 	}
 	encoded := relations.encode()
-	if err := cmp.Or(s.checkSiteKeyCreator(&creator), s.checkMemoryGrowth(sessionRecordBytes+len(encoded))); err != nil {
+	if err := cmp.Or(s.checkSiteKeyCreator(&creator),
+		s.checkMemoryGrowth(budget.SessionRecordBytes+len(encoded))); err != nil {
 		return err
 	}
 	key, id := session.KeyHash(c.KeyHash), session.ID(c.Id)

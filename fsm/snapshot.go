@@ -2,11 +2,9 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
+	"context"
 	"io"
-	"iter"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -19,9 +17,14 @@ import (
 // Snapshot is the state at one log index. Its write order depends only on the log, so its bytes are the same on every
 // node.
 type Snapshot interface {
-	// Release lets the state reuse the memory that the snapshot pinned. It may be called more than once, on any goroutine,
-	// but not while WriteTo runs.
+	// Release lets the state reuse the memory that the snapshot pinned. It may be called more than once, on any goroutine.
 	Release()
+	// Done is closed when the snapshot is released or canceled. A caller whose WriteTo may block must then make it
+	// return, because it holds the memory until it does.
+	Done() <-chan struct{}
+	// Err returns nil until Done is closed, and then the error of WriteTo and ActiveSessions. A canceled snapshot gives
+	// CodeOverloaded if it retained too much memory, and CodeUnavailable if Restore has replaced the state.
+	Err() error
 	// Index is the log index of the last entry that the snapshot holds.
 	Index() uint64
 	// ClockMS is the replicated clock at that entry.
@@ -32,53 +35,56 @@ type Snapshot interface {
 	AccountCount() int
 	// SessionCount returns how many sessions the snapshot holds, including expired ones.
 	SessionCount() int
-	// Keys iterates over the plain keys of all applications, in the records that ImportKeys takes. The caller owns them.
-	Keys() iter.Seq[*fsmpb.StoredKey]
-	// WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory per
-	// session to sort the sessions.
+	// WriteTo streams the snapshot. It runs concurrently with Apply. It needs 16 bytes of memory per session to sort
+	// the sessions.
 	WriteTo(w io.Writer) (int64, error)
 	// ActiveSessions returns the snapshot's sessions as events without a Kind. It scans the n slots following after, which
 	// is 0 in the first call, and returns the last slot scanned. done reports the end.
 	//
 	// Each listed session gets its EventSessionEnded later in the log. Expired sessions that await removal are included.
-	ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool)
+	ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool, err error)
 }
 
 // snapshot implements Snapshot, which is an interface for the reason that stateOf gives.
 type snapshot struct {
-	header   *fsmpb.SnapshotHeader
+	*snapshotPin
+	header                     *fsmpb.SnapshotHeader
+	accountCount, sessionCount int
+}
+
+// snapshotContent is the part of a snapshot that shares memory with the state.
+type snapshotContent struct {
 	sections []table.Section // in the order of their kinds
 	encoder  *storedRecordEncoder
 	users    mem.FrozenArray[userSlot, userRec]
 	sessions mem.FrozenArray[sessionSlot, sessionRec]
-
-	accountCount, sessionCount int
-
-	generation uint64
-	tracker    *mem.SnapshotTracker
-	released   atomic.Bool
 }
 
-// Snapshot freezes the state without blocking later applies. It copies chunk directories, not sessions. The caller must
-// Release it.
-func (m *Machine) Snapshot() Snapshot {
-	s := stateOf(m)
-	snap := &snapshot{
-		header:       s.encodeHeader(),
-		encoder:      s.newStoredRecordEncoder(),
-		users:        s.users.recs.Freeze(),
-		sessions:     s.sessions.recs.Freeze(),
-		accountCount: s.users.accounts.Len(),
-		sessionCount: s.sessions.n,
-		tracker:      &s.snapshots,
-		generation:   s.snapshots.Begin(),
+// Snapshot freezes the state. It copies chunk directories, not sessions. The caller must Release it. It never delays
+// Apply, which cancels it instead if the old versions that it retains exceed the free memory.
+func (m *Machine) Snapshot() Snapshot { return stateOf(m).snapshot() }
+
+// PacedSnapshot is Snapshot for the compaction of the log, which must succeed under any load. While its WriteTo runs,
+// Apply waits for that to make progress instead of canceling it. The writer must therefore not wait for Apply.
+func (m *Machine) PacedSnapshot() Snapshot {
+	snap := stateOf(m).snapshot()
+	snap.paced = true
+	return snap
+}
+
+func (s *state) snapshot() *snapshot {
+	header := s.encodeHeader()
+	c := &snapshotContent{
+		encoder: s.newStoredRecordEncoder(), users: s.users.recs.Freeze(), sessions: s.sessions.recs.Freeze(),
 	}
 	arena := s.arena.Freeze()
-	snap.encoder.blob = arena.Get
-	snap.encoder.user = snap.users.At
-	snap.sections = append(s.registry.Freeze(snap.header), snap.userSection(), snap.sessionSection())
-	slices.SortStableFunc(snap.sections, func(a, b table.Section) int { return cmp.Compare(a.Kind, b.Kind) })
-	return snap
+	c.encoder.blob = arena.Get
+	c.encoder.user = c.users.At
+	c.sections = append(s.registry.Freeze(header), c.userSection(), c.sessionSection())
+	slices.SortStableFunc(c.sections, func(a, b table.Section) int { return cmp.Compare(a.Kind, b.Kind) })
+	return &snapshot{
+		snapshotPin: s.pin(c), header: header, accountCount: s.users.accounts.Len(), sessionCount: s.sessions.n,
+	}
 }
 
 // encodeHeader builds the snapshot header, without the fields of the tables. The result shares only immutable memory
@@ -102,10 +108,13 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 }
 
 // Release implements Snapshot.
-func (s *snapshot) Release() {
-	s.released.Store(true)
-	s.tracker.End(s.generation)
-}
+func (s *snapshot) Release() { s.end(errSnapshotReleased) }
+
+// Done implements Snapshot.
+func (s *snapshot) Done() <-chan struct{} { return s.ended.Done() }
+
+// Err implements Snapshot.
+func (s *snapshot) Err() error { return context.Cause(s.ended) }
 
 // Index implements Snapshot.
 func (s *snapshot) Index() uint64 { return s.header.Index }
@@ -122,46 +131,53 @@ func (s *snapshot) AccountCount() int { return s.accountCount }
 // SessionCount implements Snapshot.
 func (s *snapshot) SessionCount() int { return s.sessionCount }
 
-// Keys implements Snapshot.
-func (s *snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
-	hasKeys := func(section table.Section) bool { return section.Kind == block.Keys }
-	keys := s.sections[slices.IndexFunc(s.sections, hasKeys)]
-	return func(yield func(*fsmpb.StoredKey) bool) {
-		for record := range keys.Records {
-			if !yield(record.(*fsmpb.StoredKey)) {
-				return
-			}
+// WriteTo implements Snapshot.
+func (s *snapshot) WriteTo(w io.Writer) (written int64, err error) {
+	err = s.read(func(c *snapshotContent) error {
+		b := block.NewWriter(w)
+		b.Write(block.Header, s.header)
+		if err := s.writeSections(b, c.sections); err != nil {
+			return err
 		}
-	}
+		written, err = b.Close()
+		return err
+	})
+	return written, err
 }
 
-// WriteTo implements Snapshot.
-func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
-	if s.released.Load() {
-		return 0, errors.New("write snapshot: it has been released")
-	}
-	b := block.NewWriter(w)
-	b.Write(block.Header, s.header)
-	for _, section := range s.sections {
+// writeSections returns an error if the snapshot ends meanwhile. It leaves an error of b to its Close.
+func (s *snapshot) writeSections(b *block.Writer, sections []table.Section) error {
+	var records, progress int64
+	for _, section := range sections {
 		for record := range section.Records {
 			if !b.Write(section.Kind, record) {
-				return b.Close()
+				return nil
+			}
+			records++
+			if section.Kind == block.Sessions || section.Kind == block.Keys {
+				progress++
+			}
+			if records%recordsPerStep != 0 {
+				continue
+			}
+			if err := s.reportProgress(progress); err != nil {
+				return err
 			}
 		}
 	}
-	return b.Close()
+	return nil
 }
 
 // userSection returns the users in the order of their creation. One iteration uses one message for all of them.
-func (s *snapshot) userSection() table.Section {
+func (c *snapshotContent) userSection() table.Section {
 	return table.Section{Kind: block.Users, Records: func(yield func(block.Record) bool) {
 		m, stored := &fsmpb.SnapshotUser{}, &fsmpb.StoredUser{}
-		for u := range s.users.Sorted(func(u *userRec) uint64 { return u.serial }) {
-			c := parseRevocations(s.encoder.blob(u.revocations))
+		for u := range c.users.Sorted(func(u *userRec) uint64 { return u.serial }) {
+			r := parseRevocations(c.encoder.blob(u.revocations))
 			*m = fsmpb.SnapshotUser{
-				User: s.encoder.encodeUser(u, stored), Serial: u.serial, CreatedMs: u.createdMS, PurgeTurn: c.purgeTurn,
-				NotBefore: c.sessions.notBefore, Exempt: c.sessions.exempt,
-				PermanentNotBefore: c.permanent.notBefore, PermanentExempt: c.permanent.exempt,
+				User: c.encoder.encodeUser(u, stored), Serial: u.serial, CreatedMs: u.createdMS, PurgeTurn: r.purgeTurn,
+				NotBefore: r.sessions.notBefore, Exempt: r.sessions.exempt,
+				PermanentNotBefore: r.permanent.notBefore, PermanentExempt: r.permanent.exempt,
 			}
 			if !yield(m) {
 				return
@@ -171,11 +187,11 @@ func (s *snapshot) userSection() table.Section {
 }
 
 // sessionSection is like userSection.
-func (s *snapshot) sessionSection() table.Section {
+func (c *snapshotContent) sessionSection() table.Section {
 	return table.Section{Kind: block.Sessions, Records: func(yield func(block.Record) bool) {
 		m := &fsmpb.SnapshotSession{Session: &fsmpb.StoredSession{}}
-		for r := range s.sessions.Sorted(func(r *sessionRec) uint64 { return r.seq }) {
-			s.encoder.encodeSession(r, m.Session)
+		for r := range c.sessions.Sorted(func(r *sessionRec) uint64 { return r.seq }) {
+			c.encoder.encodeSession(r, m.Session)
 			m.Seq = r.seq
 			if !yield(m) {
 				return
@@ -185,33 +201,41 @@ func (s *snapshot) sessionSection() table.Section {
 }
 
 // ActiveSessions implements Snapshot.
-func (s *snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool) {
+func (s *snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool, err error) {
+	err = s.read(func(c *snapshotContent) error {
+		found, last, done = c.activeSessions(after, n)
+		return nil
+	})
+	return found, last, done, err
+}
+
+func (c *snapshotContent) activeSessions(after uint32, n int) (found []Event, last uint32, done bool) {
 	slot := sessionSlot(after)
-	for ; n > 0 && slot+1 < s.sessions.Len; n-- {
+	for ; n > 0 && slot+1 < c.sessions.Len; n-- {
 		slot++
-		if r := s.sessions.At(slot); r.seq != 0 {
-			if e, active := s.sessionEvent(r); active {
+		if r := c.sessions.At(slot); r.seq != 0 {
+			if e, active := c.sessionEvent(r); active {
 				found = append(found, e)
 			}
 		}
 	}
-	return found, uint32(slot), slot+1 >= s.sessions.Len
+	return found, uint32(slot), slot+1 >= c.sessions.Len
 }
 
 // sessionEvent returns the event fields of a session. It returns false for a revoked session, and for an anonymous
 // application session, which has no events.
-func (s *snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
-	u := s.users.At(r.user)
-	revocation := parseRevocations(s.encoder.blob(u.revocations)).forSessionList(r.isPermanent())
+func (c *snapshotContent) sessionEvent(r *sessionRec) (e Event, active bool) {
+	u := c.users.At(r.user)
+	revocation := parseRevocations(c.encoder.blob(u.revocations)).forSessionList(r.isPermanent())
 	if u.isDisabled() || revocation.covers(r.seq) {
 		return e, false
 	}
 	e = Event{
-		User: string(s.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: parseAddress(r.address[:]),
-		UserAgent: string(s.encoder.blob(r.userAgent)), Permanent: r.isPermanent(), Policy: s.encoder.policies[r.policy],
+		User: string(c.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: parseAddress(r.address[:]),
+		UserAgent: string(c.encoder.blob(r.userAgent)), Permanent: r.isPermanent(), Policy: c.encoder.policies[r.policy],
 	}
 	if r.belongsToApplication() {
-		e.Application = s.encoder.groups.Location(parseOptionalFields(s.encoder.blob(r.optional)).group).Application
+		e.Application = c.encoder.groups.Location(parseOptionalFields(c.encoder.blob(r.optional)).group).Application
 	}
 	return e, e.Application == "" || e.User != e.Application+username.RealmSeparator
 }

@@ -29,7 +29,10 @@ type state struct {
 
 	// The rest is not replicated.
 	observers
-	snapshots      mem.SnapshotTracker
+	snapshots      *mem.SnapshotTracker // a pointer, so that a snapshot does not keep a replaced state alive
+	pins           []*snapshotPin       // of the snapshots that were running when the last entry began, or began since
+	discardedBytes int64                // see discardContent
+	compaction     compaction
 	evictionBudget evictionBudget
 	effects        entryEffects
 
@@ -66,6 +69,7 @@ func emptyState(seed uint64, o observers) *state {
 		Env:       table.Env{Hasher: mem.Hasher(seed)},
 		limits:    session.ClusterLimits{OnLimit: session.OnLimitReject},
 		observers: o,
+		snapshots: &mem.SnapshotTracker{},
 	}
 	s.registerTables()
 	s.timers = sessionTimers{env: &s.Env, sessions: &s.sessions, policies: &s.policies}

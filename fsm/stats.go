@@ -8,6 +8,7 @@ type Stats struct {
 	Addresses           int // distinct client networks
 	Policies            int
 	BlobBytes           int64 // memory that names, user agents, password hashes and attributes occupy
+	FragmentedBytes     int64 // memory that a compaction of those would release; differs between nodes
 	IdempotencyRecords  int
 	AttemptCounters     int // of the login throttle
 	KnownNetworks       int // networks, and pairs of network and user, with a successful login
@@ -28,6 +29,7 @@ func (m *Machine) Stats() Stats {
 			Addresses:           s.sessions.byAddress.Len,
 			Policies:            s.policies.n,
 			BlobBytes:           s.arena.Bytes,
+			FragmentedBytes:     s.arena.FragmentedBytes(),
 			IdempotencyRecords:  s.idempotency.Len(),
 			AttemptCounters:     s.throttle.CounterCount(),
 			KnownNetworks:       s.throttle.KnownNetworkCount(),

@@ -11,6 +11,8 @@ type Summary struct {
 	// Migration is as in Machine.MigrationStatus while the cluster is not open, and otherwise has only its phase.
 	Migration  MigrationStatus
 	WallOffset WallOffset
+	// Loading is true while Restore runs. The other fields are those of the old state.
+	Loading bool
 }
 
 // Summary returns the summary of the state after the last applied command. It takes no lock, so that a health check

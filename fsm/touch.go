@@ -172,15 +172,10 @@ func (t *sessionTimers) recordActivity(slot sessionSlot, r *sessionRec, p *polic
 		p.inactive.increaseKey(slot, at)
 		return
 	}
-	if r.hasIdleOverride() {
-		p.inactive.increaseKey(slot, at)
-	}
 	if !r.isTickled() {
 		return
 	}
-	if !r.hasIdleOverride() {
-		p.inactive.remove(slot)
-	}
+	p.inactive.remove(slot)
 	x.activityMS = 0
 	r.flags &^= sessionTickled
 	t.sessions.setOptionalFields(r, x)
@@ -191,9 +186,7 @@ func (t *sessionTimers) saveLastActivity(slot sessionSlot, r *sessionRec, p *pol
 	if r.isTickled() {
 		return
 	}
-	if !r.hasIdleOverride() {
-		p.inactive.push(slot, r.lastUseMS)
-	}
+	p.inactive.push(slot, r.lastUseMS)
 	x := t.sessions.optionalFieldsOf(r)
 	x.activityMS = r.lastUseMS
 	r.flags |= sessionTickled

@@ -14,9 +14,9 @@ const (
 	// sessionBaseBytes is charged for a session's record, label and key history. With a browser's user agent, a session
 	// is then charged 1 KiB.
 	sessionBaseBytes = 768
-	// userQuotasPerBudget divides the cluster's budget into the default quota. The quarter that applications cannot take
+	// userQuotasPerBudget divides the cluster's budget into the default quota. The sixteenth that applications cannot take
 	// holds 64 full quotas.
-	userQuotasPerBudget = 256
+	userQuotasPerBudget = 1024
 	// permittedSessionKiB is the least default quota for each session that a policy's max_sessions_per_user permits.
 	permittedSessionKiB = 2
 )

@@ -184,7 +184,7 @@ func (c Config) serviceConfig(node string, hasher *auth.Hasher, logger *slog.Log
 		Policies: c.Policies, AdminPassword: c.AdminPassword, Socket: c.Socket,
 		PasswordRules: c.PasswordRules, SetupPage: c.SetupPage,
 		Hasher: hasher, Authenticators: c.Authenticators, Throttle: c.Throttle, PlainCredentials: c.Sealing.PlainCredentials,
-		ReportFailures: c.Audit.File != "", Owner: owner, BackupKeys: c.Cluster.EncryptionKeys,
+		ReportFailures: c.Audit.File != "", Owner: owner, BackupKeys: c.Cluster.EncryptionKeys, SpoolDir: c.Cluster.Dir,
 		Monotonic: c.Clock.Monotonic, Random: c.Random, Logger: logger,
 	}
 }

@@ -110,6 +110,7 @@ func (c Config) storeLogConfig() storelog.Config {
 	s.Monotonic = c.Clock.Monotonic
 	s.Logger = c.Logger
 	s.Fatal = c.Fatal
+	s.SpoolDir = c.Cluster.Dir
 	s.Sweep = cmp.Or(c.StoreSweep, s.Sweep)
 	if c.StoreClocks {
 		s.MaxAhead = maxClockSkew

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 	"time"
@@ -212,12 +213,16 @@ func TestRestore_MaxPolicyHistory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := fsm.New(fsm.Options{})
-	if err := r.Restore(m, encryption.Keyring{}); err != nil {
+	var snapshot bytes.Buffer
+	if err := r.CopySnapshot(&snapshot, encryption.Keyring{}); err != nil {
+		t.Fatal(err)
+	}
+	export, err := fsm.NewExport(func() (io.Reader, error) { return bytes.NewReader(snapshot.Bytes()), nil })
+	if err != nil {
 		t.Fatal(err)
 	}
 	got := 0
-	for _, p := range m.ExportPolicyRevisions() {
+	for _, p := range export.PolicyRevisions() {
 		got += len(p.Lifetimes)
 	}
 	if got != limit*contract.MaxPolicies {

@@ -37,7 +37,7 @@ type LimitsChange struct {
 type ClusterLimits struct {
 	MaxSessions int // 0 = the highest value, 33,554,432
 	// MaxUserBytes is the memory quota of one user's sessions, from 256 KiB to 1 TiB. At the quota, the user's oldest
-	// sessions are evicted. 0 = 1/256 of the cluster's memory budget.
+	// sessions are evicted. 0 = 1/1024 of the cluster's memory budget.
 	MaxUserBytes int64
 	OnLimit      OnLimit // of MaxSessions
 	Version      uint64  // log index of the last change; 0 = never changed

@@ -45,11 +45,11 @@ func tuneGC(ctx context.Context) {
 	}
 }
 
-// setMemoryLimit sets Go's soft memory limit to 7/8 of the node's memory. The rest is for code and socket buffers. It
-// does nothing if GOMEMLIMIT is set.
+// setMemoryLimit sets Go's soft memory limit to the node's memory, less an eighth or, on a large node, 128 MiB and a
+// 64th. That is for code and socket buffers. It does nothing if GOMEMLIMIT is set.
 func setMemoryLimit(nodeMemoryBytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(nodeMemoryBytes - nodeMemoryBytes/8)
+		debug.SetMemoryLimit(nodeMemoryBytes - min(nodeMemoryBytes/8, 128<<20+nodeMemoryBytes/64))
 	}
 }
 

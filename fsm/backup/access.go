@@ -15,7 +15,7 @@ func (c *Importer) RegainedAccess(current *fsm.Machine) []session.RegainedAccess
 	}
 	all := c.appKeysRevivedByRestore(current)
 	for after := ""; ; {
-		page := c.source.ListUsers(after, session.MaxPageSize)
+		page := c.source.Outline.ListUsers(after, session.MaxPageSize)
 		if len(page) == 0 {
 			return all
 		}
@@ -55,10 +55,10 @@ func reasonsRestoreRegrantsAccess(restored fsm.UserRecord, current *fsm.Machine)
 }
 
 func (c *Importer) appKeysRevivedByRestore(current *fsm.Machine) (all []session.RegainedAccess) {
-	if len(c.source.Applications()) == 0 {
+	if len(c.source.Outline.Applications()) == 0 {
 		return nil
 	}
-	for s := range c.source.ExportSessions() {
+	for s := range c.source.Sessions() {
 		if c.isApplicationKey(s) && current.AppSettingsByKey(session.KeyHash(s.KeyHash)) == nil {
 			all = append(all, session.RegainedAccess{
 				User: s.User, SessionID: session.ID(s.Id).String(), Reasons: []string{session.RegainApplicationKey},
@@ -72,6 +72,6 @@ func (c *Importer) isApplicationKey(s fsm.ExportedSession) bool {
 	if !s.Permanent || s.Value != nil || len(s.Parent) > 0 {
 		return false
 	}
-	_, ok := c.source.Application(s.User)
+	_, ok := c.source.Outline.Application(s.User)
 	return ok
 }

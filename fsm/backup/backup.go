@@ -126,7 +126,17 @@ func NewReader(r io.Reader) (*Reader, error) {
 // Restore reads and verifies the rest of the file, and loads its state into m. After an error, discard m. The errors of
 // package encryption report a missing key or a forged file.
 func (b *Reader) Restore(m *fsm.Machine, keys encryption.Keyring) error {
-	if err := b.restore(m, keys); err != nil {
+	return b.read(keys, m.Restore)
+}
+
+// CopySnapshot is like Restore, but writes the decrypted and decompressed snapshot to w, for fsm.NewExport. It verifies
+// only checksums. After an error, discard what it has written.
+func (b *Reader) CopySnapshot(w io.Writer, keys encryption.Keyring) error {
+	return b.read(keys, func(snapshot io.Reader) error { return fsm.CopySnapshot(w, snapshot) })
+}
+
+func (b *Reader) read(keys encryption.Keyring, consume func(snapshot io.Reader) error) error {
+	if err := b.unpack(keys, consume); err != nil {
 		if checked := b.drainAndVerifyChecksum(); checked != nil { // corruption is the root cause of err
 			return checked
 		}
@@ -135,7 +145,7 @@ func (b *Reader) Restore(m *fsm.Machine, keys encryption.Keyring) error {
 	return b.drainAndVerifyChecksum()
 }
 
-func (b *Reader) restore(m *fsm.Machine, keys encryption.Keyring) error {
+func (b *Reader) unpack(keys encryption.Keyring, consume func(snapshot io.Reader) error) error {
 	if err := keys.RequireKey(cmp.Or(b.Info.Key, encryption.None)); err != nil {
 		return err
 	}
@@ -147,7 +157,7 @@ func (b *Reader) restore(m *fsm.Machine, keys encryption.Keyring) error {
 	if err != nil {
 		return fmt.Errorf("read backup: %w", err)
 	}
-	if err := m.Restore(packed); err != nil {
+	if err := consume(packed); err != nil {
 		return err
 	}
 	if n, err := io.Copy(io.Discard, packed); err != nil || n > 0 {

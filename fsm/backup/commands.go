@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -39,13 +40,13 @@ type Options struct {
 //  2. Import: policy history, users, sessions, plain keys.
 //  3. Finish: the cluster serves again.
 //
-// Content is not safe for concurrent use.
+// An Importer is not safe for concurrent use.
 type Importer struct {
 	// The counts that Import has sent.
 	Accounts, Sessions int
 	TimedOut           int // sessions skipped because they expired since the backup
 
-	source  *fsm.Machine
+	source  *fsm.Export
 	options Options
 	target  fsm.MigrationStatus
 	// clockShiftMS converts a time from the source's replicated clock to the target's. shiftMS also includes the effect
@@ -53,19 +54,19 @@ type Importer struct {
 	clockShiftMS, shiftMS int64
 }
 
-// NewImporter reads from a machine that must not be modified afterwards.
-func NewImporter(from *fsm.Machine, o Options) *Importer {
+// NewImporter returns an Importer that reads from the export of a backup.
+func NewImporter(from *fsm.Export, o Options) *Importer {
 	return &Importer{source: from, options: o}
 }
 
 // SealKeys returns the seal keys used by the values that Import sends.
 func (c *Importer) SealKeys() []fsm.SealKey {
-	keys, _ := c.source.SealKeys()
+	keys, _ := c.source.Outline.SealKeys()
 	if !c.options.DropSessions {
 		return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return k.Uses == 0 })
 	}
 	needed := map[uint32]bool{}
-	for u := range c.source.ExportUsers() {
+	for u := range c.source.Users() {
 		for _, value := range [][]byte{u.GetAccount().GetMd5Verifier(), u.GetSecondFactors().GetSealedTotpSecret()} {
 			if id, _, sealed := fsm.SplitSealedValue(value); sealed {
 				needed[id] = true
@@ -78,7 +79,7 @@ func (c *Importer) SealKeys() []fsm.SealKey {
 // BeginImportCommand returns the command that starts the restore. history must be the cluster's current restore
 // counter: see fsm.Machine.RestoreGeneration.
 func (c *Importer) BeginImportCommand(history uint64) *fsmpb.Command {
-	begin := c.source.ExportClusterConfig()
+	begin := c.source.ClusterConfig()
 	begin.Origin = c.options.Origin
 	begin.Restart = c.options.Restart
 	begin.History = history
@@ -89,10 +90,10 @@ func (c *Importer) BeginImportCommand(history uint64) *fsmpb.Command {
 // after Begin. No command exceeds maxBytes, unless a single record does. Import stops at the first error from send.
 func (c *Importer) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsmpb.Command) error) error {
 	c.target = into
-	c.clockShiftMS = int64(c.source.WallOffset() - c.options.WallOffset)
+	c.clockShiftMS = int64(c.source.Outline.WallOffset() - c.options.WallOffset)
 	c.shiftMS = c.clockShiftMS
 	if c.options.Extend {
-		c.shiftMS = into.AtMS - c.source.ClockMS()
+		c.shiftMS = into.AtMS - c.source.Outline.ClockMS()
 		c.clockShiftMS = min(c.clockShiftMS, c.shiftMS)
 	}
 	origin, id := c.options.Origin, into.RestoreNumber
@@ -117,11 +118,11 @@ func (c *Importer) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsm
 		m := &fsmpb.ImportKeys{Origin: origin, ImportId: id, Tombstones: batch}
 		return &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: m}}
 	})
-	return out.err
+	return cmp.Or(out.err, c.source.Err())
 }
 
 func (c *Importer) policyRevisions(yield func(*fsmpb.StoredRevisions) bool) {
-	for _, p := range c.source.ExportPolicyRevisions() {
+	for _, p := range c.source.PolicyRevisions() {
 		for _, l := range p.Lifetimes {
 			l.UntilMs += c.shiftMS
 		}
@@ -132,7 +133,7 @@ func (c *Importer) policyRevisions(yield func(*fsmpb.StoredRevisions) bool) {
 }
 
 func (c *Importer) users(yield func(*fsmpb.StoredUser) bool) {
-	for u := range c.source.ExportUsers() {
+	for u := range c.source.Users() {
 		if u.Account != nil {
 			c.Accounts++
 			u.Account.CreatedMs += c.clockShiftMS
@@ -148,7 +149,7 @@ func (c *Importer) users(yield func(*fsmpb.StoredUser) bool) {
 }
 
 func (c *Importer) sessions(yield func(*fsmpb.StoredSession) bool) {
-	for s := range c.source.ExportSessions() {
+	for s := range c.source.Sessions() {
 		if c.options.DropSessions {
 			if !c.isApplicationKey(s) {
 				continue
@@ -176,9 +177,7 @@ func (c *Importer) sessions(yield func(*fsmpb.StoredSession) bool) {
 // keys iterates over the plain keys to restore, omitting bookkeeping about the old cluster's connections. Scripts and
 // the keyspace notification setting are kept, because applications send them only when they start.
 func (c *Importer) keys(yield func(*fsmpb.StoredKey) bool) {
-	snapshot := c.source.Snapshot()
-	defer snapshot.Release()
-	for k := range snapshot.Keys() {
+	for k := range c.source.Keys() {
 		if k.ExpireAt != 0 && k.ExpireAt < fsm.MaxClockMS {
 			k.ExpireAt += c.shiftMS
 		}
@@ -201,7 +200,7 @@ func (c *Importer) keepsKey(k *fsmpb.StoredKey) bool {
 }
 
 func (c *Importer) tombstones(yield func(*fsmpb.Tombstone) bool) {
-	for _, t := range c.source.ExportTombstones() {
+	for _, t := range c.source.Tombstones() {
 		t.ExpireAt += c.shiftMS
 		if !yield(t) {
 			return

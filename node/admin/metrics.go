@@ -28,6 +28,8 @@ func (sm *stateMetrics) collectState(out metric.SampleWriter) {
 	out.Gauge("password_attempt_counters", "Counters of the login throttle; at most 100,000.",
 		float64(stats.AttemptCounters))
 	out.Gauge("attribute_bytes", "Memory of names, user agents, password hashes and attributes.", float64(stats.BlobBytes))
+	out.Gauge("memory_fragmented_bytes", "Free memory between this node's values that a compaction would release.",
+		float64(stats.FragmentedBytes))
 	out.Gauge("replicated_clock_seconds", "The replicated clock, seconds since the Unix epoch.",
 		float64(sm.fsm.ClockMS())/1000)
 }

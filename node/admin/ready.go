@@ -32,7 +32,11 @@ func (r *Readiness) Ready(forLocalReads bool) error {
 	}
 	age, known := r.log.Staleness()
 	if !known {
-		return contract.ErrStarting("it has not caught up with the cluster yet")
+		why := "it has not caught up with the cluster yet"
+		if reason := r.log.WaitReason(); reason != "" {
+			why += ": " + reason
+		}
+		return contract.ErrStarting(why)
 	}
 	if err := r.core.CheckNotMigrating(); err != nil {
 		// check this first: a migration pauses the creation of defaults and the passphrase check

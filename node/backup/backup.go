@@ -3,8 +3,11 @@ package backup
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"io"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -12,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/spool"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -47,7 +51,9 @@ func (m *Manager) Backup(ctx context.Context, c contract.Call) (contract.Backup,
 			Code: session.CodeOverloaded, RetryAfter: backupRetryAfter, Message: "too many concurrent backups on this node",
 		}
 	}
-	b := &backupSnapshot{cluster: m.log.ID(), keys: m.config.Keys, releaseSlot: func() { <-m.backups }}
+	b := &backupSnapshot{
+		cluster: m.log.ID(), keys: m.config.Keys, logger: m.config.Logger, releaseSlot: func() { <-m.backups },
+	}
 	report := &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{ReportBackup: &fsmpb.ReportBackup{Caller: by}}}
 	if _, _, err := m.core.Submit(ctx, report); err != nil {
 		b.releaseSlot()
@@ -69,11 +75,33 @@ type backupSnapshot struct {
 	cluster     string
 	state       fsm.Snapshot
 	keys        encryption.Keyring
+	logger      *slog.Logger
 	releaseSlot func()
 }
 
+// WriteBackup encodes on another goroutine, so that a canceled snapshot frees its memory even while w blocks.
 func (b *backupSnapshot) WriteBackup(w io.Writer) error {
-	return backup.Write(w, b.cluster, b.state, b.keys)
+	from, to := io.Pipe()
+	var work sync.WaitGroup
+	encoded := make(chan struct{})
+	work.Go(func() {
+		defer close(encoded)
+		to.CloseWithError(backup.Write(to, b.cluster, b.state, b.keys))
+	})
+	work.Go(func() {
+		select {
+		case <-b.state.Done():
+			to.CloseWithError(b.state.Err())
+		case <-encoded:
+		}
+	})
+	_, err := io.Copy(w, from)
+	from.CloseWithError(err)
+	work.Wait()
+	if cause := b.state.Err(); err != nil && cause != nil {
+		b.logger.Warn("a backup has failed", "error", cause)
+	}
+	return err
 }
 
 func (b *backupSnapshot) Release() {
@@ -117,10 +145,16 @@ func (m *Manager) Restore(
 	if err != nil {
 		return session.RestoreResult{}, session.Invalid("body", "%v", err)
 	}
-	from := fsm.New(fsm.Options{})
-	if err := read.Restore(from, m.config.Keys); err != nil {
+	spooled, err := m.spoolSnapshot(read)
+	if err != nil {
+		return session.RestoreResult{}, err
+	}
+	defer spooled.Close()
+	export, err := fsm.NewExport(spooled.Open)
+	if err != nil {
 		return session.RestoreResult{}, session.Invalid("body", "%v", err)
 	}
+	from := export.Outline
 	if from.MigrationPhase() == fsm.PhaseRestoring {
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken during an unfinished migration or restore and is incomplete")
@@ -146,7 +180,7 @@ func (m *Manager) Restore(
 		r.origin = migrationSourceID(read.Info.Cluster, from.MigrationStatus())
 		restart = o.Replace || isSameMigration(m.fsm.MigrationStatus(), r.origin)
 	}
-	r.content = backup.NewImporter(from, backup.Options{
+	r.content = backup.NewImporter(export, backup.Options{
 		Origin: r.origin, Restart: restart, DropSessions: o.Sessions == session.DropSessions, Extend: o.Extend,
 		Owner: m.ownerNodeAfterRestore, WallOffset: m.fsm.WallOffset(),
 	})
@@ -163,6 +197,19 @@ func (m *Manager) Restore(
 		restored.Origin, restored.RestoreNumber = r.origin, history+1
 	}
 	return restored, nil
+}
+
+// spoolSnapshot verifies a backup and keeps its snapshot on disk, because a second state need not fit into memory.
+func (m *Manager) spoolSnapshot(read *backup.Reader) (*spool.File, error) {
+	spooled, err := spool.New(m.config.SpoolDir, func(w io.Writer) error { return read.CopySnapshot(w, m.config.Keys) })
+	switch {
+	case errors.Is(err, spool.ErrDisk):
+		return nil, session.Errorf(session.CodeUnavailable,
+			"%v. A restore needs as much free space in the data directory as the backup's snapshot takes", err)
+	case err != nil:
+		return nil, session.Invalid("body", "%v", err)
+	}
+	return spooled, nil
 }
 
 // checkNotFromFuture rejects a backup whose age is negative, because only the operator knows which clock was wrong.

@@ -18,11 +18,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Config configures a Manager. All fields but Owner are required.
+// Config configures a Manager. All fields but Owner and SpoolDir are required.
 type Config struct {
 	Keys         encryption.Keyring // encrypt and authenticate backups
 	CommandBytes int                // size of the largest command that fits into one log entry
 	Owner        string             // this node's id if sessions are node-local; otherwise ""
+	SpoolDir     string             // holds a backup's snapshot during a restore; "" = the directory for temporary files
 
 	// Authorize accepts admins and callers on the operator socket, the latter even during a migration. It returns the
 	// caller's identity for log commands.

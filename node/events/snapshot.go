@@ -50,7 +50,10 @@ func (s *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
 		batch.Events = append(batch.Events, session.Event{Kind: session.EventReset, Time: at, Reason: s.resetReason})
 		s.resetReason = ""
 	}
-	found, last, done := s.snapshot.ActiveSessions(s.slot, snapshotBatchSize)
+	found, last, done, err := s.snapshot.ActiveSessions(s.slot, snapshotBatchSize)
+	if err != nil {
+		return session.EventBatch{}, err
+	}
 	s.slot = last
 	for i := range found {
 		if e, visible := s.viewer().filter(ToPublicEvent(&found[i])); visible {

@@ -1,6 +1,8 @@
 package raftlog
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -65,7 +67,7 @@ func (f *clusterFSM) Established(l cluster.Leadership) {
 }
 
 func (f *clusterFSM) Snapshot() (cluster.Snapshot, error) {
-	return snapshotWithPreWriteHook{Snapshot: f.fsm.Snapshot(), before: f.log.hooks.Snapshot}, nil
+	return snapshotWithPreWriteHook{Snapshot: f.fsm.PacedSnapshot(), before: f.log.hooks.Snapshot}, nil
 }
 
 // snapshotWithPreWriteHook calls the Snapshot hook before it is written.
@@ -81,7 +83,10 @@ func (s snapshotWithPreWriteHook) WriteTo(w io.Writer) (int64, error) {
 
 func (f *clusterFSM) Restore(r io.Reader, _, _ uint64) error {
 	f.log.tracker.onRestore()
-	if err := f.fsm.Restore(r); err != nil {
+	err := f.fsm.Restore(r)
+	if errors.Is(err, fsm.ErrStateLost) {
+		return fmt.Errorf("%w: %w", cluster.ErrStateLost, err)
+	} else if err != nil {
 		return err
 	}
 	f.log.hooks.Restored()

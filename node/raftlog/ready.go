@@ -36,7 +36,7 @@ func (l *Log) CheckVoter() error {
 // Drain tells the other nodes, when they ask, that this node is about to stop.
 func (l *Log) Drain() { l.cluster.Drain() }
 
-// WaitReason returns what a node without a cluster is waiting for, if known.
+// WaitReason returns what a node that is not ready is waiting for, if known.
 func (l *Log) WaitReason() string { return l.cluster.WaitReason() }
 
 // checkHungDisk returns an error if this node believes it is the leader and its disk is hung. A follower with a hung

@@ -32,15 +32,15 @@ func TestBudget_FollowsTheSmallestMember(t *testing.T) {
 		status, err := large.ClusterStatus(t.Context(), contract.Call{Operator: true})
 		return err == nil && status.MemoryBudgetBytes == mib<<20
 	}
-	testutil.Eventually(t, "the budget of the large node", func() bool { return budgetIs(256) })
-	small := start(700)
-	testutil.Eventually(t, "the budget of the small node", func() bool { return budgetIs(148) })
+	testutil.Eventually(t, "the budget of the large node", func() bool { return budgetIs(672) })
+	small := start(512)
+	testutil.Eventually(t, "the budget of the small node", func() bool { return budgetIs(224) })
 	if err := small.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	testutil.Eventually(t, "the budget to grow again", func() bool {
 		clock.advance(5 * time.Second)
-		return budgetIs(256)
+		return budgetIs(672)
 	})
 }
 

@@ -142,7 +142,7 @@ func (l *Log) compact(ctx context.Context) error {
 func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, history string, err error) {
 	l.applying.Lock()
 	ref, history = snapshotRef{ID: id, Number: l.position.number, Entry: l.position.id}, l.ID()
-	state := l.machine.Snapshot()
+	state := l.machine.PacedSnapshot()
 	l.applying.Unlock()
 	defer state.Release()
 	l.hooks.Snapshot(ref.Number)

@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/progress"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -33,6 +34,8 @@ type Config struct {
 	// MarkerFile is created once this server has applied an entry. While it exists, the server does not start a new log in
 	// an empty store, which would create the first admin again. "" = none.
 	MarkerFile string
+	// SpoolDir holds a snapshot while it replaces this server's state; "" = the directory for temporary files.
+	SpoolDir string
 
 	Limits         batching.Limits // BatchesInFlight is always 1: more would conflict with each other
 	WaitingReads   int             // reads waiting for one store request before more are rejected
@@ -115,6 +118,7 @@ type Log struct {
 	origin     atomic.Pointer[string]  // logHead.Origin of the applied entries; nil = none yet
 	fresh      atomic.Int64            // monotonic time at which the state was last known to be current; -1 = never
 	catchUpErr atomic.Pointer[error]   // the result of the last catchUp; nil = success
+	loading    progress.Tracker        // of a snapshot
 
 	marked       bool // Config.MarkerFile was written; used by pollLoop, and by Close after it
 	reportedFull bool // used only by pollLoop
@@ -276,7 +280,7 @@ func (l *Log) WaitReason() string {
 	if err := l.Ready(); err != nil {
 		return err.Error()
 	}
-	return "it is reading the log from the store"
+	return cmp.Or(l.loading.String(), "it is reading the log from the store")
 }
 
 // NodeID returns this server's id.

@@ -3,11 +3,13 @@ package storelog
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/spool"
 )
 
 func snapshotPartName(snapshot string, part int) string {
@@ -23,19 +25,19 @@ func (ref snapshotRef) parts() []Record {
 	return parts
 }
 
-// loadSnapshot replaces the state with a snapshot.
+// loadSnapshot replaces the state with a snapshot. After an error the state is unchanged, or the process must exit.
 func (l *Log) loadSnapshot(ctx context.Context, ref snapshotRef) error {
-	source := io.Reader(&snapshotPartReader{ctx: ctx, store: l.store, ref: ref})
-	if ref.ID == "" {
-		empty := fsm.New(fsm.Options{}).Snapshot()
-		defer empty.Release()
-		var b bytes.Buffer
-		if _, err := empty.WriteTo(&b); err != nil {
-			return contract.ErrInternal("create an empty state", err)
-		}
-		source = &b
+	source, err := openSnapshot(ctx, l.store, ref)
+	if err != nil {
+		return err
 	}
-	if err := l.machine.Restore(source); err != nil {
+	defer l.loading.End()
+	if l.position.number == 0 {
+		err = l.restore(source, ref)
+	} else {
+		err = l.replaceState(source, ref)
+	}
+	if err != nil {
 		return fmt.Errorf("load snapshot: %w", err)
 	}
 	l.position = appliedPosition{number: ref.Number, id: ref.Entry}
@@ -44,6 +46,44 @@ func (l *Log) loadSnapshot(ctx context.Context, ref snapshotRef) error {
 	l.hooks.Restored()
 	l.applied.store(ref.Number)
 	return nil
+}
+
+// openSnapshot returns a reader of a snapshot. A log without one begins with the empty state.
+func openSnapshot(ctx context.Context, store Store, ref snapshotRef) (io.Reader, error) {
+	if ref.ID != "" {
+		return &snapshotPartReader{ctx: ctx, store: store, ref: ref}, nil
+	}
+	empty := fsm.New(fsm.Options{}).Snapshot()
+	defer empty.Release()
+	var b bytes.Buffer
+	if _, err := empty.WriteTo(&b); err != nil {
+		return nil, contract.ErrInternal("create an empty state", err)
+	}
+	return &b, nil
+}
+
+// replaceState first copies the snapshot to disk. Restore discards the state, which may be the only copy, and the store
+// may fail or delete the snapshot at any time.
+func (l *Log) replaceState(source io.Reader, ref snapshotRef) error {
+	spooled, err := spool.New(l.config.SpoolDir, func(w io.Writer) error { return fsm.CopySnapshot(w, source) })
+	if err != nil {
+		return err
+	}
+	defer spooled.Close()
+	verified, err := spooled.Open()
+	if err != nil {
+		return err
+	}
+	return l.restore(verified, ref)
+}
+
+func (l *Log) restore(source io.Reader, ref snapshotRef) error {
+	l.loading.Begin(l.logger, "loading a snapshot", ref.Bytes)
+	err := l.machine.Restore(l.loading.Reader(source))
+	if errors.Is(err, fsm.ErrStateLost) {
+		l.config.Fatal(fmt.Errorf("load a snapshot from the store: %w", err))
+	}
+	return err
 }
 
 // snapshotPartReader reads a snapshot's parts in order. It returns errMissingRecord if one is missing.

@@ -74,6 +74,7 @@ type Config struct {
 	Owner            string // this node's id if its sessions are node-local; "" = shared by all nodes
 
 	BackupKeys encryption.Keyring // encrypt and authenticate backups
+	SpoolDir   string             // see backup.Config
 
 	History admin.HistoryFunc // nil = this node has no readable audit log
 
@@ -177,7 +178,7 @@ func newBackups(c Config, base *core.Core, authorizer *access.Authorizer, metric
 	pause := metrics.DurationHistogram("backup_pause_seconds",
 		"How long writes waited at this node while the snapshot for a backup was taken.")
 	return backup.New(backup.Config{
-		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: authorize,
+		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, SpoolDir: c.SpoolDir, Authorize: authorize,
 		Members: c.Cluster.Members, Sealing: c.Sealing, Pause: pause, Monotonic: c.Monotonic, Logger: c.Logger,
 	}, base, c.FSM, c.Log)
 }

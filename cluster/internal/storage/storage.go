@@ -90,6 +90,9 @@ func (s *Storage) SnapshotTrigger() *SnapshotTrigger { return s.trigger }
 // VerifySnapshot reads the newest snapshot. If it is damaged, the trigger asks for a new one.
 func (s *Storage) VerifySnapshot() { s.snapshots.verifyNewest() }
 
+// NewestSnapshotBytes returns the size of the newest snapshot, or 0 if there is none.
+func (s *Storage) NewestSnapshotBytes() int64 { return s.snapshots.space.newestBytes.Load() }
+
 // MeasureSpace returns the state of the disk, or false if it is unknown. Call it regularly: while the last result is
 // nearly full, the store compacts the log early and keeps only one snapshot. It can block on a hung network disk.
 func (s *Storage) MeasureSpace() (Space, bool) { return s.space.measure(s.trigger.currentLogGrowth()) }

@@ -157,9 +157,9 @@ func TestCommands(t *testing.T) {
 				`"profile":"{\"name\":\"a\",\"keys\":[\"a{id}\"],\"type\":\"hash\"}","realm":"","scripts":false,` +
 				`"session_patterns":["sess:{id}"],"user_field":""}`,
 		},
-		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.3 KiB of 64 MiB"}},
+		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.1 KiB of 64 MiB"}},
 		{line: "app show shop", out: []string{
-			"session patterns  sess:{id}", "scripts           false", "max memory        64 MiB", "2.3 KiB of 64 MiB",
+			"session patterns  sess:{id}", "scripts           false", "max memory        64 MiB", "2.1 KiB of 64 MiB",
 			"plain keys        7",
 		}},
 		{line: "app show shop -o json", out: []string{

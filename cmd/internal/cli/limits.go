@@ -46,7 +46,7 @@ For limits per user, address or policy, use hydrastore policy set.`,
 	}
 	var userMemory config.ByteSize
 	c.Flags().Var(&userMemory, "max-user-memory",
-		"memory quota of one user's sessions, such as 16MiB; 0 = 1/256 of the memory budget")
+		"memory quota of one user's sessions, such as 16MiB; 0 = 1/1024 of the memory budget")
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		change := session.ClusterLimitsChange{MaxSessions: given.MaxSessions, OnLimit: given.OnLimit}
 		if c.Flags().Changed("max-user-memory") {

@@ -84,7 +84,7 @@ func formatLimit(n int) string {
 
 func limitsTable(l session.ClusterLimits) *table {
 	t := &table{header: []string{"max sessions", "on limit", "max user memory"}}
-	userMemory := "1/256 of the budget"
+	userMemory := "1/1024 of the budget"
 	if l.MaxUserBytes != 0 {
 		userMemory = humanize.IBytes(uint64(l.MaxUserBytes))
 	}

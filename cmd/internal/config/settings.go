@@ -282,7 +282,7 @@ func (l *loader) limitSettings() []Setting {
 		{Key: "limits.memory", Default: "0",
 			value: parserAllowingZero(sizeRangeParser(256<<20, maxMemory)).bindTo(&c.MemoryBytes),
 			Help: "Memory that this node may use, such as `2GiB`. 0: the cgroup limit, or else the physical memory. The " +
-				"cluster's budget for data is at most a third of the smallest node's memory."},
+				"cluster's budget for data follows from the smallest node's memory."},
 	}
 }
 

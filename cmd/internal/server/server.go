@@ -162,7 +162,13 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 			return nil, err
 		}
 	}
+	// Loading a large snapshot takes a while. Meanwhile /livez must succeed, and /readyz reports the progress.
+	if admin != nil {
+		s.serving.Go(func() { s.reportFatal(s.api.ServeAdmin(admin)) })
+	}
+	s.serving.Go(func() { s.reportFatal(s.api.Serve(public)) })
 	if err := s.node.Start(ctx); err != nil {
+		_ = s.api.Shutdown(cancelledContext()) // err is the relevant error
 		return nil, err
 	}
 	if redis != nil {
@@ -171,10 +177,6 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	if sentinel != nil {
 		s.serving.Go(func() { s.reportFatal(s.sentinel.Serve(sentinel)) })
 	}
-	if admin != nil {
-		s.serving.Go(func() { s.reportFatal(s.api.ServeAdmin(admin)) })
-	}
-	s.serving.Go(func() { s.reportFatal(s.api.Serve(public)) })
 	s.serving.Go(func() { s.reportFatal(s.api.ServeOperatorSocket(operator)) })
 	s.serving.Go(func() {
 		defer close(s.revalidated)

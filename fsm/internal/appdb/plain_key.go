@@ -24,7 +24,8 @@ func (e databaseExpiry) less(other databaseExpiry) bool {
 
 // putPlainKey is kvstore.Table.Put with the bookkeeping of the application.
 func (t *Table) putPlainKey(a *Application, db int, it *kvstore.Item) {
-	a.databases[db].Put(it)
+	old := a.databases[db].Put(it)
+	t.countRetention(plainKeyID{a, keyID{db, it.Hash}}, old, it)
 	t.databaseChanged(a, db)
 }
 
@@ -33,6 +34,7 @@ func (t *Table) deletePlainKey(a *Application, db int, hash session.KeyHash) {
 }
 
 func (t *Table) clearPlainKeys(a *Application, db int) {
+	t.retention.bytes += a.databases[db].Bytes
 	a.databases[db] = kvstore.Table{}
 	t.databaseChanged(a, db)
 }
@@ -87,6 +89,16 @@ func stringValue(it *kvstore.Item) string {
 func (t *Table) removePlainKey(a *Application, db int, it *kvstore.Item, reason keyspace.NotifyClass) {
 	t.deletePlainKey(a, db, it.Hash)
 	t.notifyRemoval(a, namedKey{keyID: keyID{db: db}, name: it.Name}, reason)
+}
+
+// PlainKeyCount returns the number of plain keys of all applications, including internal ones.
+func (t *Table) PlainKeyCount() (count int) {
+	for _, a := range t.applications {
+		for db := range a.databases {
+			count += a.databases[db].Len
+		}
+	}
+	return count
 }
 
 // NextExpiryMS returns the earliest time at which a plain key has expired, or false if none has a TTL.

@@ -46,7 +46,7 @@ func (t *Table) memoryUse() memoryUse {
 	pool := t.budget.ApplicationBytes()
 	for _, a := range t.applications {
 		plain := a.plainKeyBytes()
-		u.total += plain
+		u.total += plain + int64(a.sessions-a.userSessions)*anonymousIndexBytes
 		u.applications += plain + a.sessionBytes
 		u.requested += min(a.settings.MaxMemoryBytes, pool)
 		if a.settings.MaxMemoryBytes == 0 {
@@ -145,7 +145,7 @@ func (o *overlay) memoryGrowth() (g memoryGrowth) {
 		case !k.dirty:
 			continue
 		case k.Value != nil && k.isSession:
-			g.sessions += sessionSize(len(k.name), k.stored)
+			g.sessions += sessionSize(len(k.name), cmp.Or(k.owner, o.app.anonymousOwner), k.stored)
 		case k.Value != nil:
 			g.addPlain(k.db, (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size())
 		}

@@ -91,6 +91,26 @@ func (t *Table) restoreKey(m *fsmpb.StoredKey) *session.Error {
 	return nil
 }
 
+// CheckKeyRecord validates the record of a plain key that is not stored. It cannot validate the elements of a record
+// that continues a collection.
+func (t *Table) CheckKeyRecord(m *fsmpb.StoredKey) *session.Error {
+	if m.Offset > 0 {
+		return t.checkKeyFields(m)
+	}
+	_, err := t.parseKeyRecord(m, importedKey{})
+	return err
+}
+
+func (t *Table) checkKeyFields(m *fsmpb.StoredKey) *session.Error {
+	return cmp.Or(
+		check.That("application", t.Find(m.Application) != nil, "does not exist"),
+		check.Range("db", m.Db, 0, databaseCount-1),
+		check.LenRange("name", m.Name, 0, maxKeyBytes),
+		check.That("expire_at", m.ExpireAt >= 0, "is negative"),
+		check.That("type", m.Type <= math.MaxUint8 && keyspace.Type(m.Type).Valid(), "is unknown"),
+	)
+}
+
 // importedKey is a key with the elements of all its records so far.
 type importedKey struct {
 	app       *Application
@@ -103,14 +123,7 @@ type importedKey struct {
 // stored, or the previous record of the same command.
 func (t *Table) parseKeyRecord(m *fsmpb.StoredKey, previous importedKey) (importedKey, *session.Error) {
 	k := importedKey{app: t.Find(m.Application), db: int(m.Db), item: &kvstore.Item{}}
-	err := cmp.Or(
-		check.That("application", k.app != nil, "does not exist"),
-		check.Range("db", m.Db, 0, databaseCount-1),
-		check.LenRange("name", m.Name, 0, maxKeyBytes),
-		check.That("expire_at", m.ExpireAt >= 0, "is negative"),
-		check.That("type", m.Type <= math.MaxUint8 && keyspace.Type(m.Type).Valid(), "is unknown"),
-	)
-	if err != nil {
+	if err := t.checkKeyFields(m); err != nil {
 		return k, err
 	}
 	nameErr := t.setImportedName(k, m.Name)

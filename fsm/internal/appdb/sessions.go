@@ -193,7 +193,7 @@ func (t *Table) isAnonymous(s Session) bool {
 // isUnreadable reports whether the application's framework profile could not parse the value.
 func (s Session) isUnreadable() bool { return s.Value.Tag()&unreadableBit != 0 }
 
-func (s Session) size() int64 { return sessionSize(len(s.Name), s.Value) }
+func (s Session) size() int64 { return sessionSize(len(s.Name), string(s.User), s.Value) }
 
 func (t *Table) idOf(s Session) keyID { return keyID{t.groups[s.Group].DB, s.Key} }
 

@@ -33,6 +33,8 @@ type Table struct {
 	// Bans have their own map, so that long-lived bans and short-lived tombstones do not evict each other. Each
 	// application has its share of both.
 	tombstones, bans *ttlmap.Shared[tombstone]
+
+	retention keyRetention // not replicated
 }
 
 const treeDegree = 32

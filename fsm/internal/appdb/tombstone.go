@@ -75,10 +75,10 @@ func (t *Table) mapFor(e ownedTombstone) *ttlmap.Shared[tombstone] {
 }
 
 // maxTombstones returns the capacity for tombstones, and that for bans: as many records, at about 128 bytes each, as
-// fit into an eighth of the applications' memory budget.
+// fit into 16 MiB plus a 64th of the applications' memory budget, or into an eighth of a small one.
 func (t *Table) maxTombstones() int {
 	if pool := t.budget.ApplicationBytes(); pool != 0 {
-		return int(min(pool/8/128, contract.MaxTombstones))
+		return int(min(min(pool/8, 16<<20+pool/64)/128, contract.MaxTombstones))
 	}
 	return contract.MaxTombstones
 }

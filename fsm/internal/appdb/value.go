@@ -3,10 +3,12 @@ package appdb
 import (
 	"encoding/binary"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/username"
 )
 
 // The value of a session key is one blob: a byte with the keyspace.Type, then the string, or the elements, each after
@@ -95,16 +97,27 @@ func isValidValue(v compress.Value) bool {
 	return t == keyspace.TypeString || decodeValue(v) != nil
 }
 
-// sessionOverhead is the accounted size of a session without its name and value: records, index entries and its user.
-const sessionOverhead = 512
+const (
+	// nameHeaderBytes bounds the fields that a session stores in one blob with its name, such as its TTL.
+	nameHeaderBytes = 20
+	// anonymousIndexBytes is the memory that an anonymous session takes instead of a user: its place in the order of
+	// eviction, and its last access.
+	anonymousIndexBytes = 56
+)
 
-func sessionSize(nameLength int, v compress.Value) int64 {
-	return sessionOverhead + int64(nameLength) + mem.BlobSize(len(v))
+// sessionSize returns what a session key counts against its application's quota. Each is charged as if it were its
+// owner's only one, so that the quota covers the users, too. The name of an account is omitted, because it can change.
+func sessionSize(nameLength int, owner string, v compress.Value) int64 {
+	size := budget.SessionRecordBytes + budget.UserRecordBytes + mem.BlobSize(nameHeaderBytes+nameLength)
+	if username.IsAppUser(owner) {
+		size += mem.BlobSize(len(owner))
+	}
+	return size + mem.BlobSize(len(v))
 }
 
-// SessionKeyBytes returns what a session key counts against its application's quota.
+// SessionKeyBytes returns what a session key counts against its application's quota, if its user's id is a UUID.
 func SessionKeyBytes(name string, v keyspace.Value) int64 {
-	return sessionSize(len(name), storedForm(v, false))
+	return sessionSize(len(name), "realm/00000000-0000-0000-0000-000000000000", storedForm(v, false))
 }
 
 // encodeNumbers returns a string value that holds numbers of 8 bytes each.

@@ -11,11 +11,30 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+// The accounted memory of a record, including its index entries but not its blobs. fsm/DESIGN.md lists the parts, and
+// TestMemoryBytes_CoverTheHeap measures them.
 const (
-	reservedBytes = 256 << 20 // memory set aside on each node for log caches, buffers and password hashing
-	// copies that may be in memory at once: the state, a snapshot being written, and one being installed
-	stateCopies   = 3
-	minBudgetPart = 16      // the state may always use at least 1/minBudgetPart of a node's memory, even on a small node
+	SessionRecordBytes = 264
+	UserRecordBytes    = 116
+)
+
+const (
+	// A node reserves a part of its memory for buffers, connections, garbage, and tables that have their own limits.
+	reservedPart     = 16
+	minReservedBytes = 256 << 20
+	// headroomPart of the rest is for fragmentation, and for the old versions that snapshots retain.
+	headroomPart = 8
+	// snapshotPart is the size of the snapshots' share of that, relative to the budget.
+	snapshotPart = 9
+	// minBudgetPart of a node's memory is for the state, even on a small node.
+	minBudgetPart = 16
+
+	// Applications leave usersPart of the budget to users and their sessions. Of a small budget they leave more, up to
+	// minUsersBytes or maxUsersPart.
+	usersPart     = 16
+	minUsersBytes = 32 << 20
+	maxUsersPart  = 4
+
 	maxNodeMemory = 1 << 50 // sums over all applications cannot overflow
 )
 
@@ -27,7 +46,8 @@ type NodeMemory struct {
 
 // BudgetBytes returns how many bytes of state the node can hold, or 0 if it has not reported its memory.
 func (n NodeMemory) BudgetBytes() int64 {
-	return max((n.Bytes-reservedBytes)/stateCopies, n.Bytes/minBudgetPart)
+	usable := n.Bytes - max(minReservedBytes, n.Bytes/reservedPart)
+	return max(usable-usable/headroomPart, n.Bytes/minBudgetPart)
 }
 
 // BecomesMinMemoryNode reports whether n should replace smallest as the node with the least memory, which sets the
@@ -57,7 +77,15 @@ func (t *Table) Smallest() NodeMemory { return t.smallest }
 func (t *Table) Bytes() int64 { return t.smallest.BudgetBytes() }
 
 // ApplicationBytes returns the part of the budget that applications divide among themselves.
-func (t *Table) ApplicationBytes() int64 { return t.Bytes() / 4 * 3 }
+func (t *Table) ApplicationBytes() int64 { return t.Bytes() - t.MinUsersBytes() }
+
+// MinUsersBytes returns the part of the budget that applications cannot take.
+func (t *Table) MinUsersBytes() int64 {
+	return max(t.Bytes()/usersPart, min(minUsersBytes, t.Bytes()/maxUsersPart))
+}
+
+// SnapshotBytes returns the memory beyond the budget that is set aside for the old versions that snapshots retain.
+func (t *Table) SnapshotBytes() int64 { return t.Bytes() / snapshotPart }
 
 // Apply implements table.Applier.
 func (t *Table) Apply(c *fsmpb.Command, _ *fsmpb.Result) (bool, *session.Error) {

@@ -56,12 +56,11 @@ func (t *Table) Get(hash [32]byte) *Item {
 	return it
 }
 
-// Put replaces the item with the same hash. An item without a value deletes it.
-func (t *Table) Put(it *Item) {
+// Put replaces the item with the same hash. An item without a value deletes it. Put returns the replaced item, or nil.
+func (t *Table) Put(it *Item) (old *Item) {
 	if t.byHash == nil {
 		t.byHash, t.byExpiry = btree.NewG(degree, hashLess), btree.NewG(degree, expiryLess)
 	}
-	var old *Item
 	if it.Value == nil {
 		old, _ = t.byHash.Delete(it)
 	} else {
@@ -79,6 +78,7 @@ func (t *Table) Put(it *Item) {
 	t.Len = t.byHash.Len()
 	t.Expiring = t.byExpiry.Len()
 	t.Bytes -= old.Size()
+	return old
 }
 
 // AllFrom iterates in hash order over the items whose hash is not below start.

@@ -54,8 +54,10 @@ type Arena struct {
 	classes   [len(blobSizes)]sizeClass
 	large     [][]byte
 	freeLarge []uint32         // indexes of large
-	Bytes     int64            // occupied, headers and slack included; the caller may add what it accounts beyond that
+	Bytes     int64            // of the live blobs, headers and slack included
 	deferred  []*deferredFrees // freed while a snapshot ran, oldest first
+
+	allocatedBytes int64 // of slabs and large blobs; see UnusedBytes
 
 	// A running snapshot must not delay the reuse of blobs created after it started. Otherwise a slow backup would retain
 	// everything that clients write meanwhile.
@@ -126,22 +128,28 @@ func (a *Arena) Put(b []byte) Ref {
 		return 0
 	}
 	a.Bytes += BlobSize(len(b))
-	class := sizeClassOf(len(b))
-	if class == largeClass {
-		return a.putLarge(slices.Clone(b))
+	var ref Ref
+	if class := sizeClassOf(len(b)); class == largeClass {
+		ref = a.putLarge(slices.Clone(b))
+	} else {
+		ref = a.putInSlab(class, b)
 	}
-	index := a.allocCell(class)
-	cell := a.cell(class, index)
-	binary.LittleEndian.PutUint16(cell, uint16(len(cell)-blobHeader-len(b)))
-	copy(cell[blobHeader:], b)
-	ref := Ref(uint32(class)<<blobIndexBits | index)
 	if a.newest != 0 {
 		a.born[ref] = a.newest
 	}
 	return ref
 }
 
+func (a *Arena) putInSlab(class int, b []byte) Ref {
+	index := a.allocCell(class)
+	cell := a.cell(class, index)
+	binary.LittleEndian.PutUint16(cell, uint16(len(cell)-blobHeader-len(b)))
+	copy(cell[blobHeader:], b)
+	return Ref(uint32(class)<<blobIndexBits | index)
+}
+
 func (a *Arena) putLarge(b []byte) Ref {
+	a.allocatedBytes += BlobSize(len(b))
 	index := uint32(len(a.large))
 	if last := len(a.freeLarge) - 1; last >= 0 {
 		index, a.freeLarge = a.freeLarge[last], a.freeLarge[:last]
@@ -161,6 +169,7 @@ func (a *Arena) allocCell(class int) uint32 {
 	free := &c.cells[slab]
 	if fresh {
 		c.slabs[slab], *free = make([]byte, int(n)*blobSizes[class]), slabFreeList{}
+		a.allocatedBytes += int64(len(c.slabs[slab]))
 	}
 	if free.first != 0 {
 		index := slab*n + uint32(free.first) - 1
@@ -204,14 +213,13 @@ func (a *Arena) Free(ref Ref) {
 	if ref == 0 {
 		return
 	}
-	if ref.class() == largeClass { // snapshots have their own copy of the directory
-		a.Bytes -= BlobSize(len(a.large[ref.index()]))
-		a.large[ref.index()], a.freeLarge = nil, append(a.freeLarge, ref.index())
+	born := a.born[ref]
+	delete(a.born, ref)
+	if ref.class() == largeClass {
+		a.freeLargeBlob(ref, born)
 		return
 	}
 	a.Bytes -= int64(blobSizes[ref.class()])
-	born := a.born[ref]
-	delete(a.born, ref)
 	if born >= a.newest {
 		a.recycle(ref)
 		return
@@ -231,12 +239,24 @@ func (a *Arena) Free(ref Ref) {
 	page.n++
 }
 
+// freeLargeBlob reuses the index at once, because snapshots have their own copy of the directory.
+func (a *Arena) freeLargeBlob(ref Ref, born uint64) {
+	size := BlobSize(len(a.large[ref.index()]))
+	a.Bytes -= size
+	if born >= a.newest {
+		a.allocatedBytes -= size
+	}
+	a.large[ref.index()] = nil
+	a.freeLarge = append(a.freeLarge, ref.index())
+}
+
 func (a *Arena) recycle(ref Ref) {
 	c, n := &a.classes[ref.class()], cellsPerSlab(ref.class())
 	slab, cell := ref.index()/n, ref.index()%n
 	binary.LittleEndian.PutUint16(a.cell(ref.class(), ref.index()), c.cells[slab].first)
 	c.cells[slab].first = uint16(cell) + 1
 	if c.slots.free(slab, uint16(n)) {
+		a.allocatedBytes -= int64(len(c.slabs[slab]))
 		c.slabs[slab] = nil
 	}
 }

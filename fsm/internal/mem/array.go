@@ -3,6 +3,7 @@ package mem
 import (
 	"cmp"
 	"iter"
+	"reflect"
 	"slices"
 )
 
@@ -25,6 +26,8 @@ type Array[S Slot, T any] struct {
 	chunks []*[chunkLen]T
 	gens   []uint64 // per chunk: the newest snapshot generation for which it has already been copied or newly allocated
 	Len    S        // indexes allocated, including index 0
+	// CopiedBytes is the size of all chunks that were ever copied for a snapshot.
+	CopiedBytes int64
 }
 
 // At returns a record for reading. The pointer is valid until the next call of Mutable.
@@ -37,6 +40,7 @@ func (c *Array[S, T]) Mutable(i S, snapshotGen uint64) *T {
 		own := *c.chunks[chunk]
 		c.chunks[chunk] = &own
 		c.gens[chunk] = snapshotGen
+		c.CopiedBytes += int64(reflect.TypeFor[[chunkLen]T]().Size())
 	}
 	return &c.chunks[chunk][i%chunkLen]
 }

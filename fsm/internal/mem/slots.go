@@ -8,6 +8,9 @@ type slotAllocator struct {
 	partial  []uint32 // candidate blocks for allocation; those that are full or have no memory are skipped
 	unbacked []uint32
 	empty    int // blocks with memory but no record
+	total    int // slots in use
+
+	evacuating []bool // per block, during a compaction: it is not in partial
 }
 
 // unbacked marks a block without memory. It exceeds every block length.
@@ -29,6 +32,7 @@ func (p *slotAllocator) alloc(length uint16) (block uint32, fresh bool) {
 		p.empty--
 	}
 	p.used[block]++
+	p.total++
 	if p.used[block] == length {
 		p.partial = p.partial[:len(p.partial)-1]
 	}
@@ -54,10 +58,13 @@ func (p *slotAllocator) free(block uint32, length uint16) (gone bool) {
 		p.partial = append(p.partial, block)
 	}
 	p.used[block]--
-	if p.used[block] > 0 {
+	p.total--
+	switch {
+	case p.used[block] > 0:
 		return false
-	}
-	if p.empty == 0 {
+	case p.isEvacuating(block):
+		p.evacuating[block] = false
+	case p.empty == 0:
 		p.empty++
 		return false
 	}

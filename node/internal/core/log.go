@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -41,12 +42,16 @@ type Log interface {
 	// ID identifies the log independently of its servers; "" until the log exists. Indexes of different logs are not
 	// comparable. A log that has lost acknowledged entries gets a new id.
 	ID() string
-	// WaitReason describes, for operators, what this server is waiting for while ID is ""; "" if unknown.
+	// WaitReason describes, for operators, what this server is waiting for while it is not ready; "" if unknown.
 	WaitReason() string
 }
 
-// CheckLogAvailable returns an error with the reason while this server has no log.
+// CheckLogAvailable returns an error with the reason while this server has no log, or no state because it loads a
+// snapshot. It never blocks.
 func (c *Core) CheckLogAvailable() error {
+	if c.fsm.Summary().Loading {
+		return contract.ErrStarting(cmp.Or(c.log.WaitReason(), "it is loading a snapshot"))
+	}
 	if c.log.ID() != "" {
 		return nil
 	}

@@ -1,0 +1,119 @@
+package fsm
+
+import "github.com/hydrastore/hydrastore/fsm/internal/mem"
+
+// Quotas count live blobs, but the arena's memory also includes the free cells between them. Without compaction, a
+// deployment that changes the size of every session would nearly double it. References never leave the process, so each
+// node compacts on its own schedule, and the replicated state does not change.
+
+const (
+	// A compaction starts when it would release minFragmentedBytes plus this part of the arena.
+	fragmentedPart     = 64
+	minFragmentedBytes = 4 << 20
+	// minVisitsPerEntry completes a compaction even if little is written.
+	minVisitsPerEntry = 1024
+	visitsPerLock     = 64
+)
+
+// compaction is the progress of a pass over all sessions and users.
+type compaction struct {
+	running     bool
+	lastSession sessionSlot
+	lastUser    userSlot
+	// residueBytes is the fragmentation that the last pass has left. It does not count towards the next one.
+	residueBytes int64
+}
+
+// compact does the part of a compaction that an entry of entryBytes pays for: a pass ends before the entries during it
+// have written as many bytes as start the next. It pauses while a snapshot runs, which would retain every moved blob.
+func (m *Machine) compact(entryBytes int) {
+	s := stateOf(m)
+	c := &s.compaction
+	if s.SnapshotGen != 0 {
+		s.arena.EndCompaction()
+		c.running = false
+		return
+	}
+	thresholdBytes := minFragmentedBytes + s.arena.Bytes/fragmentedPart
+	if !c.running && !s.beginCompaction(thresholdBytes) {
+		return
+	}
+	slots := int64(s.sessions.recs.Len) + int64(s.users.recs.Len)
+	for visits := minVisitsPerEntry + slots*int64(entryBytes)/thresholdBytes; visits > 0 && c.running; {
+		m.withWriteLock(func() {
+			for range visitsPerLock {
+				s.compactNextRecord()
+			}
+		})
+		visits -= visitsPerLock
+	}
+}
+
+// beginCompaction starts a pass if that would release more than thresholdBytes, and reports whether it did.
+func (s *state) beginCompaction(thresholdBytes int64) bool {
+	fragmented := s.arena.FragmentedBytes()
+	s.compaction.residueBytes = min(s.compaction.residueBytes, fragmented)
+	if fragmented-s.compaction.residueBytes <= thresholdBytes || !s.arena.BeginCompaction() {
+		return false
+	}
+	s.compaction = compaction{running: true}
+	return true
+}
+
+func (s *state) compactNextRecord() {
+	switch c := &s.compaction; {
+	case !c.running:
+	case c.lastSession+1 < s.sessions.recs.Len:
+		c.lastSession++
+		if s.sessions.at(c.lastSession).seq != 0 {
+			s.sessions.relocateBlobs(c.lastSession)
+		}
+	case c.lastUser+1 < s.users.recs.Len:
+		c.lastUser++
+		if s.users.at(c.lastUser).serial != 0 {
+			relocateAll(&s.arena, s.users.mutable(c.lastUser).blobs()...)
+		}
+	default:
+		s.arena.EndCompaction()
+		*c = compaction{residueBytes: s.arena.FragmentedBytes()}
+	}
+}
+
+// relocateBlobs moves the blobs of a session, innermost first.
+func (ss *sessionTable) relocateBlobs(slot sessionSlot) {
+	r := ss.mutable(slot)
+	if r.flags&sessionHasRelations != 0 {
+		if claims := ss.relationsOf(r).claims; ss.arena.Relocate(&claims.tokens) {
+			ss.setClaims(slot, claims)
+		}
+	}
+	if x := ss.optionalFieldsOf(r); relocateAll(ss.arena, x.blobs()...) {
+		ss.setOptionalFields(r, x)
+	}
+	relocateAll(ss.arena, r.blobs()...)
+}
+
+// relocateAll reports whether any of the blobs has moved.
+func relocateAll(a *mem.Arena, refs ...*mem.Ref) (moved bool) {
+	for _, ref := range refs {
+		moved = a.Relocate(ref) || moved
+	}
+	return moved
+}
+
+// The blobs methods list every mem.Ref of their types. A reference that is missing keeps its slab from being released.
+
+func (r *sessionRec) blobs() []*mem.Ref {
+	return []*mem.Ref{&r.attributes, &r.userAgent, &r.optional, &r.keyHistory}
+}
+
+func (x *optionalFields) blobs() []*mem.Ref {
+	return []*mem.Ref{&x.value, &x.relations, &x.device.keys}
+}
+
+func (u *userRec) blobs() []*mem.Ref {
+	return []*mem.Ref{
+		&u.name, &u.password, &u.verifier, &u.policies, &u.sites, &u.preferences, &u.revocations, &u.secondFactors,
+		&u.details,
+	}
+}

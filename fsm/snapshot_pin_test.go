@@ -1,0 +1,111 @@
+package fsm_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Each workload fills 24 MB with this many records. A snapshot may retain 16 MiB on the smallest node.
+const (
+	pinnedRecords = 3000
+	pinnedBytes   = 8000
+)
+
+// fullShop returns an application that exceeds its quota, as after a smaller node has joined. It can still overwrite.
+func fullShop(t *testing.T, w workload) *shop {
+	t.Helper()
+	a := newShop(t, fsm.Options{})
+	a.fill(w, pinnedRecords)
+	a.must(reportMemory(256<<20, ""))
+	return a
+}
+
+func TestSnapshot_IsCanceledWhenItRetainsTooMuch(t *testing.T) {
+	t.Parallel()
+	fields := func(n int) *fsmpb.Command {
+		return ofShop(operation("hset", "large", fmt.Sprint(n), noise(n, pinnedBytes)), n)
+	}
+	for name, w := range map[string]workload{
+		"sessions": sessionsOfUsers(pinnedBytes), "strings": plainKeys(pinnedBytes), "one hash": fields,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := fullShop(t, w)
+			s := a.m.Snapshot()
+			defer s.Release()
+			a.fill(w, pinnedRecords/10)
+			if _, err := s.WriteTo(io.Discard); err != nil {
+				t.Fatalf("after a tenth has changed: %v", err)
+			}
+			a.fill(w, pinnedRecords)
+			_, err := s.WriteTo(io.Discard)
+			if session.CodeOf(err) != session.CodeOverloaded || s.Err() == nil {
+				t.Errorf("after everything has changed: %v, want overloaded", err)
+			}
+		})
+	}
+}
+
+func TestSnapshot_MayUseFreeMemoryAndIgnoresHotKeys(t *testing.T) {
+	t.Parallel()
+	w := sessionsOfUsers(pinnedBytes)
+	a := fullShop(t, w)
+	s := a.m.Snapshot()
+	defer s.Release()
+	for _, hot := range []workload{w, sessionsOfUsers(pinnedBytes / 2)} {
+		a.applyEach(hot, make([]int, pinnedRecords))
+	}
+	a.must(reportMemory(1<<30, ""))
+	a.fill(w, pinnedRecords)
+	if err := s.Err(); err != nil {
+		t.Error(err)
+	}
+}
+
+// gatedWriter blocks until its gate is closed.
+type gatedWriter struct {
+	bytes.Buffer
+	gate chan struct{}
+}
+
+func (w *gatedWriter) Write(p []byte) (int, error) {
+	<-w.gate
+	return w.Buffer.Write(p)
+}
+
+func TestPacedSnapshot_DelaysApplyInsteadOfFailing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := sessionsOfUsers(pinnedBytes)
+		a := fullShop(t, w)
+		want, s := snapshotOf(t, a.m), a.m.PacedSnapshot()
+		file := &gatedWriter{gate: make(chan struct{})}
+		var err error
+		go func() {
+			defer s.Release()
+			_, err = s.WriteTo(file)
+		}()
+		synctest.Wait()
+		first, changed := a.m.Index(), false
+		go func() {
+			a.fill(w, pinnedRecords)
+			changed = true
+		}()
+		synctest.Wait()
+		if changed || a.m.Index() == first {
+			t.Errorf("beside a blocked snapshot, %d entries were applied; want some, but not all", a.m.Index()-first)
+		}
+		close(file.gate)
+		synctest.Wait()
+		if !changed || err != nil || !bytes.Equal(file.Bytes(), want) {
+			t.Errorf("all entries applied: %v; the snapshot has %d bytes of %d: %v", changed, file.Len(), len(want), err)
+		}
+	})
+}
