@@ -87,7 +87,7 @@ func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
 func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failures []error) {
 	conns := make([]viewConn, bystanderConnections)
 	for i := range conns {
-		conn, err := s.dial(ctx, i)
+		conn, err := s.dial(ctx, page{}, i)
 		if err != nil {
 			return 0, []error{fmt.Errorf("connect: %w", err)}
 		}

@@ -32,10 +32,10 @@ type capacityRow struct {
 func (o options) measureCapacity(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
 	l.redisServer = testutil.ToolPath("redis", "bin", "redis-server")
 	l.nodes = 1
-	l.settings = append([]string{fmt.Sprintf("--limits-memory=%dMiB", capacityMemory>>20)}, l.settings...)
+	l.limitMemory()
 	for _, f := range o.views.frameworks {
-		if f.native {
-			continue // Redis has no such sessions
+		if f.native || f.repeats {
+			continue // Redis has no such sessions, or another framework has the same
 		}
 		for _, name := range []string{"redis-limited", "hydrastore"} {
 			fmt.Fprintf(progress, "%s: filling %s\n", f.name, name)
@@ -60,7 +60,7 @@ func (r *capacityRow) measure(ctx context.Context, l *testbed, f framework) erro
 	var sampler sync.WaitGroup
 	var sampleErr error
 	sampler.Go(func() { r.Peak, sampleErr = p.peakResident(filling) })
-	err = fillUntilRejected(ctx, p, f)
+	err = fillUntilRejected(ctx, p, f, 1)
 	filled()
 	sampler.Wait()
 	if err := errors.Join(err, sampleErr); err != nil {
@@ -69,7 +69,7 @@ func (r *capacityRow) measure(ctx context.Context, l *testbed, f framework) erro
 	if r.Sessions, err = p.keyCount(ctx); err != nil {
 		return err
 	}
-	if err := p.restartFirstServer(ctx); err != nil {
+	if err := p.restartServer(ctx, 0); err != nil {
 		return err
 	}
 	err = awaitFor(ctx, restartTimeout, p.servers, func(ctx context.Context) error {
@@ -84,10 +84,11 @@ func (r *capacityRow) measure(ctx context.Context, l *testbed, f framework) erro
 	return errors.Join(err, cpuErr)
 }
 
-// fillUntilRejected logs users in until each of its connections has got the reply OOM.
-func fillUntilRejected(ctx context.Context, p *target, f framework) error {
+// fillUntilRejected logs users in, from the number firstUser on, until each of its connections has got the reply OOM.
+func fillUntilRejected(ctx context.Context, p *target, f framework, firstUser int) error {
 	const connections, batch = 8, 100
 	var users atomic.Int64
+	users.Store(int64(firstUser - 1))
 	var running sync.WaitGroup
 	errs := make([]error, connections)
 	for i := range errs {

@@ -22,6 +22,8 @@ type framework struct {
 	native bool
 	// forSite is set if the native sessions are for a protected site instead of the REST API.
 	forSite bool
+	// repeats is set if the sessions are those of express-tokens, with other traffic.
+	repeats bool
 }
 
 // page is one kind of page view, and one table row for each target.
@@ -30,6 +32,10 @@ type page struct {
 	commands func(visit) []command
 	changes  bool   // the view changes the cart
 	path     string // the HTTP request of a native framework
+	// reconnects opens and authenticates a new connection for each view, as PHP does by default.
+	reconnects bool
+	// saturates sends each view as soon as a connection is free, instead of at a given rate.
+	saturates bool
 }
 
 // command is one round trip.
@@ -56,7 +62,24 @@ func frameworks() []framework {
 			{name: "check", commands: getex, path: "/v1/session"},
 		}},
 		protectedSite(),
+		otherTraffic(),
 	}
+}
+
+// otherTraffic has the sessions of express-tokens, and three patterns that are independent of a framework.
+func otherTraffic() framework {
+	f := express("traffic", 1100)
+	get := func(v visit) []command { return []command{v.read("GET", v.expressKey())} }
+	limited := func(v visit) []command {
+		return append(get(v), command{args: []any{"INCR", fmt.Sprint("requests:", v.user%1000)}})
+	}
+	f.repeats = true
+	f.pages = []page{
+		{name: "rate limiter", commands: limited},
+		{name: "new connection", commands: get, reconnects: true},
+		{name: "saturated SET", commands: f.login, changes: true, saturates: true},
+	}
+	return f
 }
 
 func getex(v visit) []command { return []command{v.read("GETEX", v.expressKey(), "EX", ttlSeconds)} }

@@ -25,7 +25,7 @@ func main() {
 	}
 }
 
-// report is the result of a run. It has one of Rows, Bulk, Views, Sizing, Capacity, Logouts and Pressure.
+// report is the result of a run. It has one of Rows, Bulk, Views, Sizing, Capacity, Full, Logouts and Pressure.
 type report struct {
 	Configurations []string      `json:"configurations"`
 	Rows           []row         `json:"rows,omitempty"`
@@ -33,6 +33,7 @@ type report struct {
 	Views          []viewRow     `json:"page_views,omitempty"`
 	Sizing         []sizingRow   `json:"sizing,omitempty"`
 	Capacity       []capacityRow `json:"capacity,omitempty"`
+	Full           []fullRow     `json:"full,omitempty"`
 	Logouts        []logoutRow   `json:"logouts,omitempty"`
 	Pressure       []pressureRow `json:"pressure,omitempty"`
 	LockHold       *lockHold     `json:"lock_hold,omitempty"` // with Pressure
@@ -45,7 +46,7 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	l := &testbed{dir: dir, store: o.store, nodes: defaultNodes, settings: o.settings}
+	l := &testbed{dir: dir, store: o.store, nodes: defaultNodes, settings: o.settings, cgroup: o.cgroup}
 	if o.curves != "" {
 		return o.draw(ctx, l, progress)
 	}
@@ -85,6 +86,8 @@ func (o options) modeWithOwnTargets() func(context.Context, *testbed, *report, i
 		return o.measureSizing
 	case o.capacity:
 		return o.measureCapacity
+	case o.full:
+		return o.measureFull
 	case o.underPressure:
 		return o.measurePressure
 	}
@@ -131,6 +134,8 @@ func (r *report) print(out io.Writer, asJSON bool) error {
 		printSizing(out, r.Sizing)
 	case len(r.Capacity) > 0:
 		printCapacity(out, r.Capacity)
+	case len(r.Full) > 0:
+		printFull(out, r.Full)
 	case len(r.Logouts) > 0:
 		printLogouts(out, r.Logouts)
 	case len(r.Pressure) > 0:

@@ -31,6 +31,8 @@ type options struct {
 	pageViews bool
 	sizing    bool
 	capacity  bool
+	full      bool
+	cgroup    string
 	views     viewOptions
 
 	underPressure bool
@@ -77,13 +79,16 @@ func (o *options) defineViewFlags(flags *flag.FlagSet) *string {
 	flags.BoolVar(&o.pageViews, "page-views", false, "instead of the table: measure page views with open-loop arrivals")
 	flags.BoolVar(&o.sizing, "sizing", false, "instead of the table: measure the memory, disk and restart of one node")
 	flags.BoolVar(&o.capacity, "capacity", false, "instead of the table: fill 1 GiB with sessions, beside Redis")
+	flags.BoolVar(&o.full, "full", false, "instead of the table: operate a cluster of 1 GiB nodes whose quota is full")
+	flags.StringVar(&o.cgroup, "cgroup", "",
+		"with -capacity or -full: limit each server to 1 GiB, in a new control group below this directory")
 	flags.IntVar(&v.sessions, "sessions", 300_000, "with -page-views or -sizing: number of sessions")
 	flags.IntVar(&v.rate, "rate", 2000, "with -page-views: views per second")
 	flags.DurationVar(&v.duration, "duration", 5*time.Second, "with -page-views: length of each run")
 	flags.DurationVar(&v.thinkTime, "think-time", session.MaxTouchWindow+time.Second,
 		"with -page-views: minimum idle time of a session before a view")
 	flags.BoolVar(&v.tls, "tls", false, "with -page-views: encrypt all connections")
-	flags.DurationVar(&v.rtt, "rtt", 0, "with -page-views: round-trip time to add between servers")
+	flags.DurationVar(&v.rtt, "rtt", 0, "with -page-views: round-trip time between three zones")
 	var names []string
 	for _, f := range frameworks() {
 		names = append(names, f.name)
@@ -110,6 +115,10 @@ func (o *options) parseViewFlags(names string) error {
 		return errors.New("-sizing excludes -page-views, and needs at least one session")
 	case o.capacity && (o.pageViews || o.sizing || o.logouts || o.underPressure || o.store != "raft"):
 		return errors.New("-capacity excludes -page-views, -sizing, -logouts, -pressure and -store")
+	case o.full && (o.capacity || o.pageViews || o.sizing || o.logouts || o.underPressure || o.store != "raft"):
+		return errors.New("-full excludes -capacity, -page-views, -sizing, -logouts, -pressure and -store")
+	case o.cgroup != "" && !o.capacity && !o.full:
+		return errors.New("-cgroup requires -capacity or -full")
 	case o.logouts && (o.pageViews || o.sizing || o.store != "raft"):
 		return errors.New("-logouts excludes -page-views, -sizing and -store")
 	case v.rtt < 0 || v.thinkTime < 0:

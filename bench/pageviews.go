@@ -31,11 +31,13 @@ func (o viewOptions) viewsPerRun() int { return int(float64(o.rate) * o.duration
 
 // viewStats are the results of one run, the medians of several, or the ratios of two medians.
 type viewStats struct {
-	P50    float64 `json:"p50_ms"`
-	P99    float64 `json:"p99_ms"`
-	CPU    float64 `json:"cpu_us"`       // of all servers, per successful view
-	Disk   float64 `json:"disk_bytes"`   // written by all servers, per successful view
-	Memory float64 `json:"memory_bytes"` // anonymous RSS of one server divided by the sessions
+	P50       float64 `json:"p50_ms"`
+	P99       float64 `json:"p99_ms"`
+	CPU       float64 `json:"cpu_us"`           // of all servers, per successful view
+	Disk      float64 `json:"disk_bytes"`       // written by all servers, per successful view
+	Memory    float64 `json:"memory_bytes"`     // anonymous RSS of one server divided by the sessions
+	Rate      float64 `json:"views_per_second"` // successful ones
+	Allocated float64 `json:"allocated_bytes"`  // by one follower, per successful view of the cluster
 }
 
 // viewRow is one line of the table.
@@ -146,14 +148,22 @@ func measurePage(ctx context.Context, sites []*site, p page, memory []float64, p
 
 // combine reduces each field of all to one value.
 func combine(all []viewStats, reduce func([]float64) float64) viewStats {
-	var p50, p99, cpu, disk, memory []float64
-	for _, s := range all {
-		p50 = append(p50, s.P50)
-		p99 = append(p99, s.P99)
-		cpu = append(cpu, s.CPU)
-		disk, memory = append(disk, s.Disk), append(memory, s.Memory)
+	field := func(get func(viewStats) float64) float64 {
+		values := make([]float64, len(all))
+		for i, s := range all {
+			values[i] = get(s)
+		}
+		return reduce(values)
 	}
-	return viewStats{P50: reduce(p50), P99: reduce(p99), CPU: reduce(cpu), Disk: reduce(disk), Memory: reduce(memory)}
+	return viewStats{
+		P50:       field(func(s viewStats) float64 { return s.P50 }),
+		P99:       field(func(s viewStats) float64 { return s.P99 }),
+		CPU:       field(func(s viewStats) float64 { return s.CPU }),
+		Disk:      field(func(s viewStats) float64 { return s.Disk }),
+		Memory:    field(func(s viewStats) float64 { return s.Memory }),
+		Rate:      field(func(s viewStats) float64 { return s.Rate }),
+		Allocated: field(func(s viewStats) float64 { return s.Allocated }),
+	}
 }
 
 func quotient(pair []float64) float64 {
@@ -170,8 +180,9 @@ func median[T cmp.Ordered](values []T) T {
 
 // printViews writes a Markdown table.
 func printViews(w io.Writer, all []viewRow) {
-	fmt.Fprintln(w, "| framework | page | servers | p50 ms | p99 ms | CPU µs | disk bytes | RSS bytes | errors |")
-	fmt.Fprintln(w, "| --- | --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |")
+	fmt.Fprintln(w, "| framework | page | servers | views/s | p50 ms | p99 ms | CPU µs | disk bytes | RSS bytes | "+
+		"allocated bytes | errors |")
+	fmt.Fprintln(w, "| --- | --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
 	cell := func(decimals int, value, ratio float64) string {
 		if ratio == 0 {
 			return fmt.Sprintf("%.*f", decimals, value)
@@ -179,8 +190,9 @@ func printViews(w io.Writer, all []viewRow) {
 		return fmt.Sprintf("%.*f (%.2f×)", decimals, value, ratio)
 	}
 	for _, r := range all {
-		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %s | %s | %d |\n", r.Framework, r.Page, r.Peer,
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %s | %s | %s | %.0f | %d |\n", r.Framework, r.Page, r.Peer,
+			cell(0, r.Rate, r.Ratios.Rate),
 			cell(2, r.P50, r.Ratios.P50), cell(2, r.P99, r.Ratios.P99), cell(0, r.CPU, r.Ratios.CPU),
-			cell(0, r.Disk, r.Ratios.Disk), cell(0, r.Memory, r.Ratios.Memory), r.Errors)
+			cell(0, r.Disk, r.Ratios.Disk), cell(0, r.Memory, r.Ratios.Memory), r.Allocated, r.Errors)
 	}
 }

@@ -54,7 +54,7 @@ func TestFrameworks_MatchProfiles(t *testing.T) {
 	}
 	v := visit{user: 42, cart: 200, at: time.Now()}
 	for _, f := range frameworks() {
-		if f.native {
+		if f.native || f.repeats {
 			continue
 		}
 		var args []string
@@ -107,13 +107,36 @@ func TestRedisConn_ValidatesReplies(t *testing.T) {
 			if err := conn.view(t.Context(), view{commands: page.commands(stored)}); err != nil {
 				t.Errorf("%s, %s: %v", f.name, page.name, err)
 			}
-			if conn.view(t.Context(), view{commands: page.commands(missing)}) == nil {
+			if !page.saturates && conn.view(t.Context(), view{commands: page.commands(missing)}) == nil {
 				t.Errorf("%s, %s: a view of a missing session succeeded", f.name, page.name)
 			}
 		}
 	}
 	if after := accepted(); after != before {
 		t.Errorf("the views opened connections: %s, then %s", before, after)
+	}
+}
+
+// Uses the installed Redis.
+func TestOneTimeConn_ConnectsForEachView(t *testing.T) {
+	t.Parallel()
+	p, err := (&testbed{dir: t.TempDir()}).start(t.Context(), "redis-single")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.stop()
+	f, stored := otherTraffic(), visit{user: 1}
+	if err := (&site{framework: f, target: p}).logIn(t.Context(), 0, []int{stored.user}, 1); err != nil {
+		t.Fatal(err)
+	}
+	conn, err := p.newOneTimeConn(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range []visit{stored, {user: 2}, stored} {
+		if err := conn.view(t.Context(), view{commands: f.pages[1].commands(v)}); (err == nil) != (v == stored) {
+			t.Errorf("user %d: got %v", v.user, err)
+		}
 	}
 }
 

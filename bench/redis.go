@@ -42,7 +42,8 @@ func (t *testbed) redis(ctx context.Context, p *target) error {
 		redis.NewClient(&redis.Options{Addr: addresses[0], PoolSize: 256, TLSConfig: t.tls}),
 	}}
 	if p.name == "redis" { // not as Hydrastore's backend
-		p.urls, p.replicas = []string{"redis://" + addresses[0]}, len(addresses)-1
+		p.replicas = len(addresses) - 1
+		p.urls = []string{"redis://" + addresses[0], "redis://" + master, "redis://" + master} // one for each zone
 	}
 	return nil
 }

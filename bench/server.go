@@ -18,6 +18,7 @@ type server struct {
 	command *exec.Cmd
 	log     string        // output file
 	exited  chan struct{} // closed when the process has exited
+	cgroup  string        // its directory; "" = none
 }
 
 // startServer runs a program with a log file in dir, until stop is called or ctx is done.
@@ -45,10 +46,17 @@ func startServer(ctx context.Context, dir string, env []string, program string, 
 	return s, nil
 }
 
-// stop kills the process. Its data is not needed.
+// stop kills the process group. Its data is not needed.
 func (s *server) stop() {
-	_ = s.command.Process.Kill() // fails if it has already exited
+	select {
+	case <-s.exited:
+	default:
+		_ = syscall.Kill(-s.command.Process.Pid, syscall.SIGKILL) // with its children, such as Redis' rewrite of its file
+	}
 	<-s.exited
+	if s.cgroup != "" {
+		_ = os.Remove(s.cgroup) // fails if a child process is still in it
+	}
 }
 
 // cpu returns the process's user and system CPU time, with nanosecond resolution.

@@ -123,15 +123,18 @@ func (s *site) schedule(p page, users []int) []view {
 		if s.keys != nil {
 			views[i] = view{due: due, path: p.path, user: v.userID(), key: s.keys[user]}
 		} else {
-			views[i] = view{due: due, commands: p.commands(v)}
+			views[i] = view{due: due, atOnce: p.saturates, commands: p.commands(v)}
 		}
 	}
 	return views
 }
 
-func (s *site) dial(ctx context.Context, nth int) (viewConn, error) {
-	if s.keys != nil {
+func (s *site) dial(ctx context.Context, p page, nth int) (viewConn, error) {
+	switch {
+	case s.keys != nil:
 		return s.target.dialHTTP(ctx, nth)
+	case p.reconnects:
+		return s.target.newOneTimeConn(nth)
 	}
 	return s.target.dialRedis(ctx, nth)
 }
@@ -144,16 +147,17 @@ func (s *site) measure(ctx context.Context, p page) (seen viewStats, failures []
 	}
 	conns := make([]viewConn, connections)
 	for i := range conns {
-		if conns[i], err = s.dial(ctx, i); err != nil {
+		if conns[i], err = s.dial(ctx, p, i); err != nil {
 			return seen, nil, fmt.Errorf("connect: %w", err)
 		}
 		defer conns[i].Close()
 	}
 	views := s.schedule(p, users)
-	before, err := s.target.usage()
+	before, err := s.target.usage(ctx)
 	if err != nil {
 		return seen, nil, err
 	}
+	begin := time.Now()
 	took, failures, err := play(ctx, conns, views)
 	s.lastUse = time.Now()
 	if err != nil {
@@ -165,10 +169,12 @@ func (s *site) measure(ctx context.Context, p page) (seen viewStats, failures []
 	// Work that a server defers, such as writing touches, belongs to the run.
 	const deferredWork = time.Second
 	err = sleep(ctx, min(deferredWork, s.thinkTime))
-	after, usageErr := s.target.usage()
+	after, usageErr := s.target.usage(ctx)
 	n := float64(len(took))
 	seen.P50, seen.P99 = percentiles(took)
 	seen.CPU, seen.Disk = (after.cpu-before.cpu).Seconds()*1e6/n, float64(after.written-before.written)/n
+	seen.Rate = n / s.lastUse.Sub(begin).Seconds()
+	seen.Allocated = float64(after.allocated-before.allocated) / n
 	return seen, failures, errors.Join(err, usageErr)
 }
 
@@ -189,6 +195,9 @@ func play(ctx context.Context, conns []viewConn, views []view) (took []time.Dura
 	for _, conn := range conns {
 		wait.Go(func() {
 			for v := range queue {
+				if v.atOnce {
+					v.due = time.Since(begin)
+				}
 				err := conn.view(ctx, v)
 				latency := time.Since(begin) - v.due
 				mu.Lock()
@@ -202,6 +211,9 @@ func play(ctx context.Context, conns []viewConn, views []view) (took []time.Dura
 		})
 	}
 	for _, v := range views {
+		if v.atOnce {
+			v.due = 0
+		}
 		if err = errors.Join(timer.sleepUntil(begin.Add(v.due)), ctx.Err()); err != nil {
 			break
 		}

@@ -113,7 +113,7 @@ func snapshotBytes(backup io.Reader) (int64, error) {
 
 func (r *sizingRow) measureRestart(ctx context.Context, p *target) error {
 	begin := time.Now()
-	if err := p.restartFirstServer(ctx); err != nil {
+	if err := p.restartServer(ctx, 0); err != nil {
 		return err
 	}
 	err := awaitFor(ctx, restartTimeout, p.servers, func(ctx context.Context) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -27,6 +28,8 @@ type target struct {
 	replicas       int         // of a Redis master
 	hasSites       bool        // false for a commit whose keys are valid at every protected site
 	tls            *tls.Config // for clients; nil = plaintext
+	cgroup         string      // see testbed
+	restarting     sync.Mutex  // guards servers against peakResident
 	// addUser creates an account with role user. It is nil if unsupported.
 	addUser func(ctx context.Context, name, password string) error
 	// expireBulk expires all sessions of the policy "bulk" at once. It is nil if unsupported.
@@ -53,11 +56,15 @@ func (t *target) cpu() (time.Duration, error) {
 
 // usage is the total resource usage of a target's servers.
 type usage struct {
-	cpu     time.Duration
-	written int64 // bytes, to storage
+	cpu       time.Duration
+	written   int64 // bytes, to storage
+	allocated int64 // bytes, by the last node of Hydrastore, which is a follower; 0 for other products
 }
 
-func (t *target) usage() (u usage, err error) {
+func (t *target) usage(ctx context.Context) (u usage, err error) {
+	if u.allocated, err = t.allocatedBytes(ctx); err != nil {
+		return u, err
+	}
 	for _, s := range t.servers {
 		written, err := s.procValue("io", "write_bytes")
 		if err != nil {
@@ -67,6 +74,28 @@ func (t *target) usage() (u usage, err error) {
 	}
 	u.cpu, err = t.cpu()
 	return u, err
+}
+
+// allocatedBytes returns how much the last node of Hydrastore has ever allocated, or 0 for other products.
+func (t *target) allocatedBytes(ctx context.Context) (int64, error) {
+	if len(t.apis) == 0 {
+		return 0, nil
+	}
+	conn, err := t.dialHTTP(ctx, len(t.apis)-1)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	_, metrics, err := conn.get(ctx, view{path: "/metrics"})
+	if err != nil {
+		return 0, err
+	}
+	var bytes float64
+	_, value, _ := strings.Cut(metrics, "\ngo_memstats_alloc_bytes_total ")
+	if _, err := fmt.Sscan(value, &bytes); err != nil {
+		return 0, fmt.Errorf("read the allocated bytes from /metrics: %w", err)
+	}
+	return int64(bytes), nil
 }
 
 // resident returns the median resident memory of the servers in bytes, because one may have done more work than the
@@ -88,15 +117,26 @@ func (t *target) resident() (int64, error) {
 // peakResident samples the servers until ctx is done, and returns the highest resident memory of any, in bytes.
 func (t *target) peakResident(ctx context.Context) (peak int64, err error) {
 	for sleep(ctx, 50*time.Millisecond) == nil {
-		for _, s := range t.servers {
-			resident, err := s.resident()
-			if err != nil {
-				return 0, err
-			}
-			peak = max(peak, resident)
+		resident, err := t.highestResident()
+		if err != nil {
+			return 0, err
 		}
+		peak = max(peak, resident)
 	}
 	return peak, nil
+}
+
+func (t *target) highestResident() (highest int64, err error) {
+	t.restarting.Lock()
+	defer t.restarting.Unlock()
+	for _, s := range t.servers {
+		resident, err := s.resident()
+		if err != nil {
+			return 0, err
+		}
+		highest = max(highest, resident)
+	}
+	return highest, nil
 }
 
 // requireSessions returns an error if the target has fewer than n sessions.
@@ -117,15 +157,18 @@ func (t *target) stop() {
 	wait.Wait()
 }
 
-// restartFirstServer kills the first server and starts it again with its data.
-func (t *target) restartFirstServer(ctx context.Context) error {
-	old := t.servers[0]
+// restartServer kills the nth server and starts it again with its data.
+func (t *target) restartServer(ctx context.Context, nth int) error {
+	t.restarting.Lock()
+	defer t.restarting.Unlock()
+	old := t.servers[nth]
 	old.stop()
 	restarted, err := startServer(ctx, old.command.Dir, old.command.Env, old.command.Path, old.command.Args[1:]...)
-	if err == nil {
-		t.servers[0] = restarted
+	if err != nil {
+		return err
 	}
-	return err
+	t.servers[nth] = restarted
+	return restarted.confine(t.cgroup)
 }
 
 // ready waits until every store can create and check a session.
@@ -170,10 +213,16 @@ type testbed struct {
 	nodes    int      // size of a Hydrastore cluster
 	settings []string // additional Hydrastore flags
 
+	cgroup      string             // the directory in which each server gets a group with a memory limit; "" = none
 	redisServer string             // the program; "" = redis-server in PATH
 	rtt         time.Duration      // added between the servers of Hydrastore and of Redis
 	tls         *tls.Config        // for their clients; nil = plaintext
 	cert        testutil.CertFiles // of the servers, if tls is set
+}
+
+// limitMemory gives each node of Hydrastore capacityMemory.
+func (t *testbed) limitMemory() {
+	t.settings = append([]string{fmt.Sprintf("--limits-memory=%dMiB", capacityMemory>>20)}, t.settings...)
 }
 
 // enableTLS issues the certificate that the servers of Hydrastore and Redis use.
@@ -204,8 +253,11 @@ func (t *testbed) start(ctx context.Context, name string) (*target, error) {
 	if launch == nil {
 		launch = t.hydrastore
 	}
-	p := &target{name: name, tls: t.tls}
+	p := &target{name: name, tls: t.tls, cgroup: t.cgroup}
 	err := launch(ctx, p)
+	for _, s := range p.servers {
+		err = errors.Join(err, s.confine(t.cgroup))
+	}
 	if err == nil {
 		err = p.ready(ctx)
 	}

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -20,6 +24,7 @@ const viewTimeout = 20 * time.Second
 // view is one scheduled page view. It is prepared before the run, so that the client uses little CPU during it.
 type view struct {
 	due      time.Duration // since the start of the run
+	atOnce   bool          // it ignores due, and its latency counts from when a connection is free
 	commands []command
 	// Of a native session:
 	path, user string
@@ -101,6 +106,61 @@ func (c redisConn) send(ctx context.Context, commands []command, replicas int) e
 	return nil
 }
 
+// oneTimeConn is a viewConn that connects and sends AUTH for each view. It supports only commands that return a string.
+// It does without go-redis, whose handshake has more commands.
+type oneTimeConn struct {
+	*redis.Options
+	target *target
+}
+
+func (t *target) newOneTimeConn(nth int) (oneTimeConn, error) {
+	options, err := redis.ParseURL(t.urls[nth%len(t.urls)])
+	return oneTimeConn{Options: options, target: t}, err
+}
+
+func (c oneTimeConn) view(ctx context.Context, v view) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.Addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := conn.SetDeadline(time.Now().Add(viewTimeout)); err != nil {
+		return err
+	}
+	if c.target.tls != nil {
+		conn = tls.Client(conn, &tls.Config{RootCAs: c.target.tls.RootCAs, ServerName: "127.0.0.1"})
+	}
+	stream := bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
+	auth := command{args: []any{"AUTH", cmp.Or(c.Username, "default"), cmp.Or(c.Password, "any")}, want: "+OK"}
+	for _, next := range append([]command{auth}, v.commands...) {
+		if err := roundTrip(stream, next); err != nil {
+			return fmt.Errorf("%s: %w", next.args[0], err)
+		}
+	}
+	return nil
+}
+
+func roundTrip(stream *bufio.ReadWriter, c command) error {
+	fmt.Fprintf(stream, "*%d\r\n", len(c.args))
+	for _, arg := range c.args {
+		fmt.Fprintf(stream, "$%d\r\n%s\r\n", len(arg.(string)), arg)
+	}
+	if err := stream.Flush(); err != nil {
+		return err
+	}
+	reply, err := stream.ReadString('\n')
+	if err == nil && reply[0] == '$' && reply[1] != '-' {
+		reply, err = stream.ReadString('\n') // the sessions have no line breaks
+	}
+	if err == nil && !strings.Contains(reply, c.want) {
+		return fmt.Errorf("the reply does not contain %q", c.want)
+	}
+	return err
+}
+
+// Close does nothing.
+func (oneTimeConn) Close() error { return nil }
+
 // httpConn is a viewConn over HTTP/1.1, as a reverse proxy uses it.
 type httpConn struct {
 	client *http.Client
@@ -120,28 +180,32 @@ func (t *target) dialHTTP(ctx context.Context, nth int) (httpConn, error) {
 }
 
 func (c httpConn) view(ctx context.Context, v view) error {
+	header, body, err := c.get(ctx, v)
+	if err == nil && header.Get("Remote-User") != v.user && !strings.Contains(body, v.user) {
+		return fmt.Errorf("GET %s: the response does not name user %s", v.path, v.user)
+	}
+	return err
+}
+
+// get returns a successful response.
+func (c httpConn) get(ctx context.Context, v view) (http.Header, string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+v.path, nil)
 	if err != nil {
-		return err
+		return nil, "", err
 	}
 	if !v.key.IsZero() {
 		request.Header.Set("Authorization", "Bearer "+v.key.Reveal())
 	}
 	response, err := c.client.Do(request)
 	if err != nil {
-		return err
+		return nil, "", err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	switch {
-	case err != nil:
-		return err
-	case response.StatusCode != http.StatusOK && response.StatusCode != http.StatusNoContent:
-		return fmt.Errorf("GET %s: %s", v.path, response.Status)
-	case response.Header.Get("Remote-User") != v.user && !strings.Contains(string(body), v.user):
-		return fmt.Errorf("GET %s: the response does not name user %s", v.path, v.user)
+	if err == nil && response.StatusCode != http.StatusOK && response.StatusCode != http.StatusNoContent {
+		err = fmt.Errorf("GET %s: %s", v.path, response.Status)
 	}
-	return nil
+	return response.Header, string(body), err
 }
 
 // Close closes the connection.
