@@ -56,6 +56,7 @@ func TestOIDC_RealProvider(t *testing.T) {
 	console := "http://" + strings.Replace(c.nodes[0].api, "127.0.0.1", "localhost", 1) + "/console"
 	provider := startOIDCProvider(t, address, fields{
 		"redirect_uris":                       []string{host + oidcPath, console + "/oidc/corp"},
+		"post_logout_redirect_uris":           []string{host + "/.hydrastore/logout"},
 		"backchannel_logout_uri":              "http://" + c.nodes[1].api + "/backchannel-logout",
 		"backchannel_logout_session_required": true,
 	})
@@ -117,7 +118,15 @@ func TestOIDC_RealProvider(t *testing.T) {
 	}
 	reloadUntil("Log in with Example Corp")
 
-	logInAtProvider("bob")
+	logInAtProvider("eve")
+	b.wantPage(page, `users ["corp.eve"]`)
+	b.do(chromedp.Navigate(host + "/.hydrastore/logout?return_to=/goodbye"))
+	click("button")
+	click("button[name=logout]") // at the provider
+	b.wantPage(host+"/.hydrastore/login?return_to=%2Fgoodbye", "Log in with Example Corp")
+	b.do(chromedp.Navigate(page))
+
+	logInAtProvider("bob") // the provider asks for a password again
 	b.wantPage(page, `users ["corp.bob"]`)
 	setGroups("bob", json.RawMessage("null"))
 	reloadUntil("Log in with Example Corp")

@@ -30,6 +30,7 @@ func withProvider(t *testing.T, issuer string) func(int, fields) {
 		settings["oidc"] = fields{"revalidation_interval": "1s", "timeout": "10s", "issuers": []fields{{
 			"issuer": issuer, "client_id": idptest.ClientID, "client_secret_file": secretFile, "name": "corp",
 			"title": "Example Corp", "user_claim": "preferred_username", "group_roles": []string{"operators=admin"},
+			"allow_all_users": true, "end_session": true, "revoke_token": true,
 		}}}
 	}
 }

@@ -34,6 +34,7 @@ type Service interface {
 	contract.AdminReports
 	Login(context.Context, contract.Call, session.Login) (session.IssuedSession, error)
 	Logout(context.Context, contract.Call) (session.ResponseMeta, error)
+	ProviderSessionOf(session.ID) *contract.ProviderSession
 	Peek(context.Context, contract.Call) (session.CheckResult, error)
 	Identify(context.Context, contract.Call) (contract.IdentifyResult, error)
 	Authorize(context.Context, contract.Call, contract.Scope) error

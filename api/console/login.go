@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -132,13 +133,16 @@ func (c *console) logOut(ctx context.Context, r *protocol.Request) (protocol.Res
 		return redirect(pageLogout, Path), nil
 	}
 	v, err := parseRequest(r)
+	var atProvider idp.Logout
 	if err == nil && !v.Key.IsZero() {
+		atProvider = c.providerLogout(ctx, r, v)
 		_, err = c.service.Logout(ctx, v.Call)
 	}
 	if err != nil {
 		return protocol.Response{}, &errorWithRequest{request: v, err: err}
 	}
-	resp := redirect(pageLogout, loginPath)
+	resp := c.loggedOut(ctx, v, atProvider)
+	resp.Operation = pageLogout
 	setCookie(resp.Header, "")
 	return resp, nil
 }

@@ -46,14 +46,49 @@ func (c *console) providerHandler(client *idp.Client) handlerFunc {
 		default: // HEAD must not use up the code
 			return redirect(pageLogin, loginPath), nil
 		}
+		if idp.IsPermanent(err) {
+			view.Providers = nil // a local admin can still log in
+		}
 		if err != nil {
 			return protocol.Response{}, &errorWithRequest{request: req, login: &view, err: err}
 		}
-		resp := c.templates.render(http.StatusOK, req.templateData(pageContinue, to), false)
+		resp := c.continueAt(req, to)
 		resp.Header["Set-Cookie"], resp.Operation = header["Set-Cookie"], pageLogin
-		resp.Header.Set("Refresh", "0; url="+to)
 		return resp, nil
 	}
+}
+
+// continueAt returns pageContinue for a URL.
+func (c *console) continueAt(req *adminRequest, to string) protocol.Response {
+	resp := c.templates.render(http.StatusOK, req.templateData(pageContinue, to), false)
+	resp.Header.Set("Refresh", "0; url="+to)
+	return resp
+}
+
+// providerLogout describes the logout of req's session at its identity provider.
+func (c *console) providerLogout(ctx context.Context, r *protocol.Request, req *adminRequest) idp.Logout {
+	if len(c.providers) == 0 {
+		return idp.Logout{}
+	}
+	checked, err := c.service.Peek(ctx, req.Call)
+	if err != nil {
+		return idp.Logout{} // the logout that follows reports a failure
+	}
+	return idp.Logout{Session: c.service.ProviderSessionOf(checked.ID), RedirectURI: r.Header.Get("Origin") + loginPath}
+}
+
+// loggedOut passes a logout on to the identity provider, if there is one, and returns the response that ends it.
+func (c *console) loggedOut(ctx context.Context, req *adminRequest, atProvider idp.Logout) protocol.Response {
+	location, err := idp.LogOut(ctx, c.providers, atProvider)
+	switch {
+	case err != nil:
+		view := loginView{ReturnTo: Path, Providers: c.providerButtons()}
+		view.Problem = "You may still be logged in at your identity provider, which could not be reached. Log out there, too."
+		return c.templates.render(http.StatusOK, req.templateData(pageLogin, view), false)
+	case location != "":
+		return c.continueAt(req, location)
+	}
+	return redirect(pageLogout, loginPath)
 }
 
 // finishProviderLogin creates the session, stores its key in req, and returns the page to continue with.
@@ -61,8 +96,8 @@ func (c *console) finishProviderLogin(
 	ctx context.Context, client *idp.Client, r *protocol.Request, req *adminRequest,
 ) (string, error) {
 	login, returnTo, err := client.Finish(ctx, r, providerPath(client))
-	if err == nil {
-		err = requireConsoleRole(login.Provider.Roles)
+	if err == nil && requireConsoleRole(login.Provider.Roles) != nil {
+		err = client.RejectAtConsole(r, login)
 	}
 	if err == nil {
 		_, err = c.createSession(ctx, req, login)

@@ -1,12 +1,14 @@
 package idp
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,28 +27,73 @@ type Issuer struct {
 	Login *LoginConfig // nil = users cannot log in to Hydrastore through this client
 }
 
-// LoginConfig configures logins through a provider. Start from DefaultLoginConfig.
+// LoginConfig configures logins through a provider. Start from DefaultLoginConfig or PresetLoginConfig.
 type LoginConfig struct {
 	Name string // precedes the names of the provider's users, and ends the redirect URIs
 	// BareNames omits Name from the names of the users. At most one provider may set it.
 	BareNames bool
 	Title     string // shown on the login button; "" = Name
-	// ClientSecret authenticates the client, and keys the encryption of refresh tokens. As a function it cannot be
-	// printed by accident.
+	// ClientSecret authenticates the client, and keys the encryption of tokens. As a function it cannot be printed by
+	// accident.
 	ClientSecret func() string
-	Scopes       []string // requested in addition to openid
-	// UserClaim and GroupsClaim name the claims with the user's name and groups. A name with dots that is not itself a
-	// claim is a path into nested objects.
-	UserClaim, GroupsClaim string
-	AllowedGroups          []string                  // only their members may log in; nil = all users
-	GroupRoles             map[string][]session.Role // by group
-	Policy                 string                    // of the sessions; "" = the default policy
+	// PreviousClientSecrets only decrypt. Each session is encrypted again at its next revalidation.
+	PreviousClientSecrets []func() string
+	Preset                string // the source of Dialect's defaults; "" = none
+	Dialect
+
+	// A user may log in if one of these four admits them. Users are named by their UserClaim, without a prefix. Domains
+	// and users are compared without regard to the case of ASCII letters.
+	AllowAllUsers                               bool
+	AllowedGroups, AllowedDomains, AllowedUsers []string
+
+	SiteGroups            []string // the groups that sites see; nil = all, if they fit into a session
+	GroupRoles, UserRoles map[string][]session.Role
+	Policy                string // of the sessions; "" = the default policy
 }
 
+// Dialect holds the settings that depend on the provider's product, and so can come from a preset. The keys are those
+// of the configuration file.
+type Dialect struct {
+	Scopes                  []string          `yaml:"scopes"` // requested in addition to openid
+	AuthorizationParameters map[string]string `yaml:"authorization_parameters"`
+	// ReauthenticationPrompt is the parameter prompt of a login that must be recent.
+	ReauthenticationPrompt string `yaml:"reauthentication_prompt"`
+
+	// A claim's name with dots that is not itself a claim is a path into nested objects.
+	UserClaim          string `yaml:"user_claim"`
+	GroupsClaim        string `yaml:"groups_claim"`
+	DomainClaim        string `yaml:"domain_claim"` // "" = the domain of the verified e-mail address
+	EmailVerifiedClaim string `yaml:"email_verified_claim"`
+	TrustEmail         bool   `yaml:"trust_email"` // an address without EmailVerifiedClaim counts as verified
+	AuthTime           string `yaml:"auth_time"`   // AuthTimeClaim or AuthTimeCallback
+	// SecondFactorAMR are the values of the claim amr that mean a second factor.
+	SecondFactorAMR []string `yaml:"second_factor_amr"`
+
+	// RefreshTokenPerUser means that a login invalidates the user's earlier refresh token.
+	RefreshTokenPerUser bool `yaml:"refresh_token_per_user"`
+	EndSession          bool `yaml:"end_session"`  // a logout sends the browser to the provider's logout
+	RevokeToken         bool `yaml:"revoke_token"` // a logout revokes the refresh token
+}
+
+// The values of Dialect.AuthTime. They differ in how they treat an ID token without the claim auth_time.
+const (
+	AuthTimeClaim    = "claim"    // the login is not recent
+	AuthTimeCallback = "callback" // the user has just authenticated
+)
+
 // DefaultLoginConfig returns the defaults. Only sub is certain to be unique and stable (OpenID Connect Core 1.0,
-// section 5.7).
+// section 5.7). Of the values of amr in RFC 8176, only mfa implies more than one factor.
 func DefaultLoginConfig() LoginConfig {
-	return LoginConfig{Scopes: []string{"profile", "email"}, UserClaim: "sub", GroupsClaim: "groups"}
+	return LoginConfig{Dialect: Dialect{
+		Scopes: []string{"profile", "email"}, ReauthenticationPrompt: "login", UserClaim: "sub", GroupsClaim: "groups",
+		EmailVerifiedClaim: "email_verified", AuthTime: AuthTimeClaim, SecondFactorAMR: []string{"mfa"},
+	}}
+}
+
+// reservedParameters are the authorization parameters on which the flow and its security depend.
+var reservedParameters = []string{
+	"client_id", "code_challenge", "code_challenge_method", "nonce", "redirect_uri", "request", "request_uri",
+	"response_mode", "response_type", "scope", "state",
 }
 
 // minSecretBytes keeps a thief of the stored refresh tokens from guessing their key.
@@ -59,13 +106,47 @@ func (c *LoginConfig) validate() error {
 		return fmt.Errorf("name: logins need a name of 1 to %d lower-case letters, digits and '-'", maxNameBytes)
 	case c.ClientSecret == nil || len(c.ClientSecret()) < minSecretBytes:
 		return fmt.Errorf("client_secret_file: logins need a random client secret of at least %d bytes", minSecretBytes)
-	case c.UserClaim == "":
-		return errors.New("user_claim: must not be empty")
 	}
-	for _, roles := range c.GroupRoles {
-		if _, err := contract.NormalizeRoles(roles); err != nil {
-			return fmt.Errorf("group_roles: %w", err)
+	return cmp.Or(
+		c.Dialect.validate(), validateRoles("group_roles", c.GroupRoles), validateRoles("user_roles", c.UserRoles),
+		c.validateAdmission(),
+	)
+}
+
+func (d *Dialect) validate() error {
+	for _, name := range reservedParameters {
+		if _, found := d.AuthorizationParameters[name]; found {
+			return fmt.Errorf("authorization_parameters: Hydrastore controls %s; remove it", name)
 		}
+	}
+	switch {
+	case d.UserClaim == "":
+		return errors.New("user_claim: must not be empty")
+	case d.RevokeToken && d.RefreshTokenPerUser:
+		return errors.New("revoke_token: with refresh_token_per_user, it would log the user out on all devices")
+	}
+	return nil
+}
+
+func validateRoles(setting string, mapping map[string][]session.Role) error {
+	for _, roles := range mapping {
+		if _, err := contract.NormalizeRoles(roles); err != nil {
+			return fmt.Errorf("%s: %w", setting, err)
+		}
+	}
+	return nil
+}
+
+func (c *LoginConfig) validateAdmission() error {
+	listed := slices.Concat(c.AllowedGroups, c.AllowedDomains, c.AllowedUsers)
+	switch {
+	case slices.Contains(listed, "") || slices.Contains(listed, "*"):
+		return errors.New(`allowed_groups, allowed_domains, allowed_users: "" and "*" are no names; see allow_all_users`)
+	case len(listed) == 0 && !c.AllowAllUsers:
+		return errors.New("no user could log in: set allowed_groups, allowed_domains or allowed_users, or " +
+			"allow_all_users: true to admit every account of the provider")
+	case len(listed) > 0 && c.AllowAllUsers:
+		return errors.New("allow_all_users: it overrides allowed_groups, allowed_domains and allowed_users; remove one")
 	}
 	return nil
 }
@@ -74,9 +155,14 @@ func (c *LoginConfig) validate() error {
 type Config struct {
 	Issuers []Issuer
 	TLS     *tls.Config      // for connections to providers; nil = system roots
-	Timeout time.Duration    // per request to a provider. Default 3 s, below the request timeout
+	Timeout time.Duration    // of the requests for which a user waits. Default 3 s, below the request timeout
 	Now     func() time.Time // Default time.Now
 	Logger  *slog.Logger     // Default slog.Default()
+	// ReportRejection records a rejected login in the audit log, and must not block. Default: none is recorded.
+	ReportRejection func(contract.RejectedLogin)
+	// RefreshTimeout bounds each request of a revalidation. No user waits for it, and giving up can lose the refresh
+	// token. Default 1 min.
+	RefreshTimeout time.Duration
 	// RevalidationInterval is the time between two confirmations of a session by its provider. Default 5 min.
 	RevalidationInterval time.Duration
 	// MaxOutage is the longest time that a session lasts without a confirmation. Each session ends at a random time in
@@ -87,6 +173,7 @@ type Config struct {
 // The defaults of Config.
 const (
 	DefaultTimeout              = 3 * time.Second
+	DefaultRefreshTimeout       = time.Minute
 	DefaultRevalidationInterval = 5 * time.Minute
 	DefaultMaxOutage            = 4 * time.Hour
 )

@@ -2,15 +2,20 @@ package idp_test
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/backchannel"
@@ -20,6 +25,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -42,8 +48,10 @@ type fixture struct {
 	*testing.T
 	provider  *idptest.Provider
 	service   *nodetest.Server
+	config    idp.Config
 	providers *idp.Providers // of the last node
 	nodes     []http.Handler
+	auditFile string
 	requests  int
 	ahead     atomic.Int64 // of the nodes' wall clock, in nanoseconds
 	log       bytes.Buffer
@@ -51,7 +59,9 @@ type fixture struct {
 
 func newFixture(t *testing.T, changes ...func(*idp.LoginConfig)) *fixture {
 	t.Helper()
-	f := &fixture{T: t, provider: idptest.Start(t), service: nodetest.New(t, nodetest.Options{})}
+	auditFile := filepath.Join(t.TempDir(), "audit.log")
+	service := nodetest.New(t, nodetest.Options{AuditFile: auditFile})
+	f := &fixture{T: t, auditFile: auditFile, provider: idptest.Start(t), service: service}
 	login := idp.DefaultLoginConfig()
 	login.Name, login.Title, login.UserClaim = "corp", "Example Corp", "preferred_username"
 	login.ClientSecret = func() string { return idptest.ClientSecret }
@@ -59,18 +69,28 @@ func newFixture(t *testing.T, changes ...func(*idp.LoginConfig)) *fixture {
 	for _, change := range changes {
 		change(&login)
 	}
-	config := idp.Config{
+	login.AllowAllUsers = len(login.AllowedGroups)+len(login.AllowedDomains)+len(login.AllowedUsers) == 0
+	f.config = idp.Config{
 		Issuers: []idp.Issuer{{URL: f.provider.URL, ClientID: idptest.ClientID, Login: &login}}, Timeout: time.Minute,
 		RevalidationInterval: interval, MaxOutage: maxOutage, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
-		Now: func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) },
+		Now:             func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) },
+		ReportRejection: service.ReportRejectedLogin,
 	}
-	f.nodes = []http.Handler{f.newNode(config), f.newNode(config)}
+	f.restart(func(*idp.LoginConfig) {})
 	t.Cleanup(func() {
 		if text := f.log.String(); strings.Contains(text, idptest.RefreshTokenPrefix) || strings.Contains(text, "eyJ") {
 			t.Errorf("the log contains a token: %s", text)
 		}
 	})
 	return f
+}
+
+// restart replaces the nodes, after a change to their configuration.
+func (f *fixture) restart(change func(*idp.LoginConfig)) {
+	f.Helper()
+	change(f.config.Issuers[0].Login)
+	f.must(f.config.Issuers[0].Validate())
+	f.nodes = []http.Handler{f.newNode(f.config), f.newNode(f.config)}
 }
 
 func (f *fixture) newNode(c idp.Config) http.Handler {
@@ -101,6 +121,40 @@ func (f *fixture) must(err error) {
 
 func (f *fixture) setClaim(name string, value any) {
 	f.provider.Change(func(b *idptest.Behaviour) { b.Claims[name] = value })
+}
+
+func (f *fixture) setResponse(path string, r idptest.Response) {
+	f.provider.Change(func(b *idptest.Behaviour) { b.Responses = map[string]idptest.Response{path: r} })
+}
+
+// wantEvent waits until the newest event of a kind in the audit log has a description with text.
+func (f *fixture) wantEvent(kind session.EventKind, text string) {
+	f.Helper()
+	testutil.Eventually(f.T, "the event "+string(kind), func() error {
+		page, err := f.service.History(f.Context(), operator, session.HistoryQuery{})
+		at := slices.IndexFunc(page.Events, func(e session.HistoryEvent) bool { return e.Kind == kind })
+		if err == nil && (at < 0 || !strings.Contains(page.Events[at].Description, text)) {
+			err = fmt.Errorf("got %+v, want %q", page.Events, text)
+		}
+		return err
+	})
+}
+
+func (f *fixture) wantUnconfirmed(want int) {
+	f.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(f.service.Sessions.Collectors()...)
+	families, err := registry.Gather()
+	f.must(err)
+	got := -1
+	for _, family := range families {
+		if family.GetName() == "hydrastore_unconfirmed_sessions" {
+			got = int(family.GetMetric()[0].GetGauge().GetValue())
+		}
+	}
+	if got != want {
+		f.Errorf("got %d unconfirmed sessions, want %d", got, want)
+	}
 }
 
 func (f *fixture) setFailingPath(path string) {

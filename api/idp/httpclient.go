@@ -37,6 +37,14 @@ func (b bufferedResponse) toHTTP(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
+// serverError is a response with a status of 500 or more.
+type serverError struct {
+	url    string
+	status int
+}
+
+func (e *serverError) Error() string { return fmt.Sprintf("%s returned status %d", e.url, e.status) }
+
 // boundedTransport is the HTTP transport for a provider. It requires TLS or loopback, limits the size of responses, and
 // turns a server error into a Go error.
 type boundedTransport struct{ *http.Transport }
@@ -68,7 +76,7 @@ func (t boundedTransport) fetch(r *http.Request) (b bufferedResponse) {
 		b.err = fmt.Errorf("%s returned more than %d bytes", r.URL.Redacted(), maxResponseBytes)
 	}
 	if b.err == nil && b.status >= http.StatusInternalServerError {
-		b.err = fmt.Errorf("%s returned status %d", r.URL.Redacted(), b.status)
+		b.err = &serverError{url: r.URL.Redacted(), status: b.status}
 	}
 	return b
 }

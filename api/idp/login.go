@@ -8,8 +8,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +22,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/clientnet"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -34,12 +38,14 @@ const (
 
 // The values of session.Error.Field in the errors of Start and Finish.
 const (
-	// FieldUnavailable means that the provider is unreachable or misconfigured. The log has the cause.
+	// FieldUnavailable means that the provider is unreachable. The log has the cause.
 	FieldUnavailable = "provider_unavailable"
 	// FieldExpired means that the callback belongs to no open attempt of this browser.
 	FieldExpired = "provider_expired"
-	// FieldDenied means that the provider or the configuration does not admit the user.
+	// FieldDenied means that the user has cancelled the login, or that the provider or an admin does not admit them.
 	FieldDenied = "provider_denied"
+	// FieldPermanent means that another attempt would fail in the same way. The message names the cause.
+	FieldPermanent = "provider_permanent"
 )
 
 func errExpired() error {
@@ -47,7 +53,7 @@ func errExpired() error {
 		Message: "this login has expired, was already used, or was started in another browser. Log in again"}
 }
 
-// ErrDenied rejects a user whom the provider, the configuration or an admin does not admit.
+// ErrDenied rejects a user whom the provider or an admin does not admit.
 func ErrDenied() error {
 	return &session.Error{Code: session.CodeForbidden, Field: FieldDenied,
 		Message: "the login was cancelled, or this account may not log in here"}
@@ -58,6 +64,39 @@ func (c *Client) reportUnavailable(cause error) error {
 	c.provider.warn("a login through an identity provider failed; check the provider and oidc.issuers", cause)
 	return &session.Error{Code: session.CodeUnavailable, Field: FieldUnavailable,
 		Message: "the identity provider is unavailable or misconfigured. Try again later"}
+}
+
+func errPermanent(cause string) error {
+	return &session.Error{Code: session.CodeForbidden, Field: FieldPermanent, Message: cause}
+}
+
+// IsPermanent reports whether an error of Finish, or of the login that follows it, would recur in another attempt.
+func IsPermanent(err error) bool {
+	e, ok := errors.AsType[*session.Error](err)
+	return ok && (e.Field == FieldPermanent || e.Field == contract.FieldPin)
+}
+
+// reportMisconfigured logs a cause that only an operator can remove, and returns it to the user.
+func (c *Client) reportMisconfigured(cause error) error {
+	c.provider.warn("logins through an identity provider fail; check its client and oidc.issuers", cause)
+	return errPermanent(cause.Error())
+}
+
+// reject records that a user whom the provider has authenticated gets no session, and returns the error for them.
+func (c *Client) reject(l contract.RejectedLogin, why *rejection) error {
+	l.Reason = why.reason
+	c.provider.config.ReportRejection(l)
+	c.provider.warn("rejected a user of an identity provider", errors.New(why.cause),
+		slog.String("user", l.User), slog.String("subject", l.Subject))
+	return errPermanent(why.cause)
+}
+
+// RejectAtConsole records that the login, a result of Finish for r, has no role that opens the console. It returns the
+// error for the user.
+func (c *Client) RejectAtConsole(r *protocol.Request, login session.Login) error {
+	rejected := contract.RejectedLogin{User: login.User, Subject: login.Identity.Subject, Address: r.Call.Address}
+	return c.reject(rejected, &rejection{contract.RejectedNoConsoleRole,
+		"the console requires a role that group_roles and user_roles do not give this account"})
 }
 
 // Attempt describes a login to start.
@@ -96,14 +135,18 @@ func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (loca
 	verifier := oauth2.GenerateVerifier()
 	redirectURI := origin.Scheme + "://" + origin.Host + a.CallbackPath
 	expiry := c.provider.config.Now().Add(attemptLifetime).Format(time.RFC3339)
-	sealed := c.seal(attemptPurpose(r, a.CallbackPath), state, nonce, verifier, redirectURI, expiry, a.ReturnTo)
+	sealed := c.seal(attemptPurpose(r, a.CallbackPath),
+		state, nonce, verifier, redirectURI, expiry, strconv.FormatBool(a.Reauthenticate), a.ReturnTo)
 	addAttemptCookie(r, header, base64.RawURLEncoding.EncodeToString(sealed))
 	options := []oauth2.AuthCodeOption{
 		oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier),
 		oauth2.SetAuthURLParam("max_age", strconv.Itoa(int(maxProviderAuthAge.Seconds()))),
 	}
-	if a.Reauthenticate {
-		options = append(options, oauth2.SetAuthURLParam("prompt", "login"))
+	for name, value := range c.login.AuthorizationParameters {
+		options = append(options, oauth2.SetAuthURLParam(name, value))
+	}
+	if a.Reauthenticate && c.login.ReauthenticationPrompt != "" {
+		options = append(options, oauth2.SetAuthURLParam("prompt", c.login.ReauthenticationPrompt))
 	}
 	return c.oauthConfig(metadata, redirectURI).AuthCodeURL(state, options...), nil
 }
@@ -117,7 +160,7 @@ func (c *Client) EndAttempt(r *protocol.Request, callbackPath string, header htt
 }
 
 // openAttempt is the content of an attempt's cookie.
-type openAttempt struct{ cookieName, state, nonce, verifier, redirectURI, expiry, returnTo string }
+type openAttempt struct{ cookieName, state, nonce, verifier, redirectURI, expiry, reauthenticate, returnTo string }
 
 // attemptOf returns the unexpired attempt that r's browser has started with this state.
 func (c *Client) attemptOf(r *protocol.Request, callbackPath, state string) (openAttempt, bool) {
@@ -125,7 +168,7 @@ func (c *Client) attemptOf(r *protocol.Request, callbackPath, state string) (ope
 		a := openAttempt{cookieName: cookie.Name}
 		sealed, err := base64.RawURLEncoding.DecodeString(cookie.Value)
 		isAuthentic := err == nil && c.open(attemptPurpose(r, callbackPath), sealed,
-			&a.state, &a.nonce, &a.verifier, &a.redirectURI, &a.expiry, &a.returnTo)
+			&a.state, &a.nonce, &a.verifier, &a.redirectURI, &a.expiry, &a.reauthenticate, &a.returnTo)
 		if isAuthentic && subtle.ConstantTimeCompare([]byte(a.state), []byte(state)) == 1 {
 			expiry, err := time.Parse(time.RFC3339, a.expiry)
 			return a, err == nil && c.provider.config.Now().Before(expiry)
@@ -134,8 +177,14 @@ func (c *Client) attemptOf(r *protocol.Request, callbackPath, state string) (ope
 	return openAttempt{}, false
 }
 
+// configurationErrors are the errors of an authorization request that a retry repeats (RFC 6749, section 4.1.2.1).
+var configurationErrors = []string{
+	"invalid_request", "invalid_scope", "unauthorized_client", "unsupported_response_type",
+}
+
 // Finish handles r, the provider's redirect to the callback. It returns the argument for the service's Login, and
-// Attempt.ReturnTo, which may also accompany an error. Errors: FieldExpired, FieldDenied, FieldUnavailable.
+// Attempt.ReturnTo, which may also accompany an error. Errors: FieldExpired, FieldDenied, FieldPermanent,
+// FieldUnavailable.
 func (c *Client) Finish(
 	ctx context.Context, r *protocol.Request, callbackPath string,
 ) (login session.Login, returnTo string, err error) {
@@ -147,6 +196,9 @@ func (c *Client) Finish(
 		return login, "", errExpired()
 	case code == "access_denied":
 		return login, a.returnTo, ErrDenied()
+	case slices.Contains(configurationErrors, code):
+		return login, a.returnTo, c.reportMisconfigured(fmt.Errorf("the identity provider rejects the request with %s: "+
+			"check scopes, authorization_parameters and the client's grant types", code))
 	case code != "":
 		return login, a.returnTo, c.reportUnavailable(fmt.Errorf("the provider returned the error %.32q", code))
 	}
@@ -157,59 +209,119 @@ func (c *Client) Finish(
 		return login, a.returnTo, c.reportUnavailable(err)
 	}
 	defer release()
-	login, err = c.redeemCode(ctx, a, query.Get("code"))
+	auth, err := c.redeemCode(ctx, a, query.Get("code"))
+	switch {
+	case errors.Is(err, errCodeRefused):
+		return login, a.returnTo, errExpired()
+	case errors.Is(err, errRefused):
+		return login, a.returnTo, ErrDenied()
+	case errors.Is(err, errClientRejected):
+		c.provider.warn("an identity provider rejected the client", err)
+		return login, a.returnTo, errPermanent(errClientRejected.Error())
+	case errors.Is(err, errInvalidIDToken):
+		return login, a.returnTo, c.reportMisconfigured(err)
+	case err != nil:
+		return login, a.returnTo, c.reportUnavailable(err)
+	}
+	login, err = c.loginFor(auth, r.Call.Address, a.reauthenticate == strconv.FormatBool(true))
 	return login, a.returnTo, err
 }
 
+// authentication is what a provider has stated in exchange for an authorization code.
+type authentication struct {
+	idToken claimSet
+	tokens  sessionTokens
+	profile profile
+}
+
+// errCodeRefused means that an authorization code is wrong, used or expired.
+var errCodeRefused = errors.New("the provider refused the code")
+
 // redeemCode exchanges an authorization code for the user's tokens and claims.
-func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (session.Login, error) {
+func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (auth authentication, err error) {
 	metadata, err := c.provider.cachedMetadata()
 	if err != nil {
-		return session.Login{}, c.reportUnavailable(err)
+		return auth, err
 	}
-	ctx = oidc.ClientContext(ctx, c.provider.uncached)
-	tokens, err := c.oauthConfig(metadata, a.redirectURI).Exchange(ctx, code, oauth2.VerifierOption(a.verifier))
+	response, err := c.requestTokens(ctx, metadata, a, code)
 	if err != nil {
-		if err = redactRequestError("token", err); errors.Is(err, errInvalidGrant) {
-			return session.Login{}, errExpired()
-		}
-		return session.Login{}, c.reportUnavailable(err)
+		return auth, err
 	}
-	idToken, err := c.idTokenClaims(ctx, metadata, tokens)
-	if err == nil && idToken.text("nonce") != a.nonce {
-		err = errors.New("the ID token is missing, or belongs to another login (nonce)")
+	if auth.idToken, err = c.idTokenClaims(ctx, metadata, response); err != nil {
+		return auth, err
 	}
-	var claims claimSet
+	subject := auth.idToken.text("sub")
+	if auth.idToken.text("nonce") != a.nonce || subject == "" || len(subject) > contract.MaxIdentityBytes {
+		return auth, errors.New("the ID token is missing, has no valid sub, or belongs to another login (nonce)")
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
+	defer cancel()
+	userInfo, err := c.userInfoClaims(ctx, metadata, response, subject)
+	if err != nil {
+		return auth, err
+	}
+	auth.tokens = sessionTokens{Subject: subject, RefreshToken: response.RefreshToken}
+	c.acceptIDToken(&auth.tokens, response, auth.idToken)
+	auth.profile = c.currentProfile(&auth.tokens, userInfo)
+	return auth, nil
+}
+
+func (c *Client) requestTokens(
+	ctx context.Context, metadata *oidc.Provider, a openAttempt, code string,
+) (*oauth2.Token, error) {
+	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, c.provider.uncached), c.provider.config.Timeout)
+	defer cancel()
+	response, err := c.oauthConfig(metadata, a.redirectURI).Exchange(ctx, code, oauth2.VerifierOption(a.verifier))
 	if err == nil {
-		claims, err = c.withUserInfo(ctx, metadata, tokens, idToken, idToken.text("sub"))
+		return response, nil
 	}
-	if err != nil {
-		return session.Login{}, c.reportUnavailable(err)
+	if err = redactRequestError("token", err); errors.Is(err, errRefused) {
+		c.provider.warn("an identity provider refused an authorization code", err)
+		return nil, errCodeRefused
 	}
-	return c.loginFor(idToken, claims, tokens.RefreshToken)
+	return nil, err
+}
+
+// authAge returns the time since the user authenticated at the provider.
+func (c *Client) authAge(idToken claimSet) time.Duration {
+	seconds, _ := idToken["auth_time"].(float64)
+	switch {
+	case seconds > 0: // Glewlwyd sends 0 for an unknown time
+		return c.provider.config.Now().Sub(time.Unix(int64(seconds), 0))
+	case c.login.AuthTime == AuthTimeCallback:
+		return 0
+	}
+	return maxProviderAuthAge // not recent: the user can remove max_age and prompt from the provider's URL
 }
 
 // loginFor returns the login of a user whom the provider has authenticated.
-func (c *Client) loginFor(idToken, claims claimSet, refreshToken string) (session.Login, error) {
-	user, grant, err := c.grantFor(claims)
+func (c *Client) loginFor(auth authentication, from netip.Addr, mustBeRecent bool) (session.Login, error) {
+	user, grant, rejected := c.grantFor(auth.profile)
+	age := c.authAge(auth.idToken)
+	if rejected == nil && mustBeRecent && age > attemptLifetime+maxClockSkew {
+		rejected = &rejection{contract.RejectedNoAuthTime, "a recent login is required, but the identity provider does " +
+			"not report one in the claim auth_time; have it send that claim, or set auth_time: callback"}
+	}
+	if rejected != nil {
+		attempt := contract.RejectedLogin{User: user, Subject: auth.tokens.Subject, Address: from}
+		return session.Login{}, c.reject(attempt, rejected)
+	}
+	sealed, err := c.sealTokens(auth.tokens)
 	if err != nil {
-		c.provider.warn("rejected a user of an identity provider", err)
-		return session.Login{}, ErrDenied()
+		return session.Login{}, c.reportMisconfigured(err)
+	}
+	isSecondFactor := func(method string) bool { return slices.Contains(c.login.SecondFactorAMR, method) }
+	login := &session.ProviderLogin{
+		ProviderGrant: grant, AuthAge: age, SecondFactor: slices.ContainsFunc(auth.idToken.texts("amr"), isSecondFactor),
+		Tokens: sealed, SharesTokens: c.login.RefreshTokenPerUser, RevalidateIn: c.provider.config.RevalidationInterval,
+	}
+	if auth.tokens.RefreshToken == "" {
+		c.provider.warn("a session cannot be revalidated, and ends within oidc.max_outage", errors.New(
+			"the provider issued no refresh token: allow that grant, and see preset, scopes and authorization_parameters"))
+		login.Unconfirmed, login.SharesTokens, login.RevalidateIn = true, false, grant.ValidFor
 	}
 	identity := &session.ProviderIdentity{
-		Issuer: c.provider.issuer, Subject: idToken.text("sub"), SID: idToken.text("sid"),
-	}
-	// A login without auth_time is not recent: the user can remove max_age and prompt from the provider's URL.
-	login := &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: grant.ValidFor, AuthAge: maxProviderAuthAge}
-	if seconds, found := idToken["auth_time"].(float64); found {
-		login.AuthAge = c.provider.config.Now().Sub(time.Unix(int64(seconds), 0))
-	}
-	if refreshToken == "" {
-		c.provider.warn("a session cannot be revalidated, and ends within oidc.max_outage",
-			errors.New("the provider issued no refresh token: allow that grant, or add offline_access to scopes"))
-	} else {
-		login.Tokens = c.seal(refreshPurpose(user), identity.Subject, refreshToken)
-		login.RevalidateIn = c.provider.config.RevalidationInterval
+		Issuer: c.provider.issuer, Subject: auth.tokens.Subject, SID: auth.idToken.text("sid"),
 	}
 	return session.Login{User: user, Policy: c.login.Policy, Identity: identity, Provider: login}, nil
 }

@@ -1,7 +1,6 @@
 package idp_test
 
 import (
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -14,7 +13,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/backchannel"
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
-	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -22,6 +20,7 @@ import (
 const (
 	expired     = "has expired, was already used"
 	denied      = "may not log in here"
+	permanent   = "You cannot log in here"
 	unavailable = "provider is unavailable"
 )
 
@@ -42,7 +41,7 @@ func TestLogin_OpensSiteUntilBackchannelLogout(t *testing.T) {
 	b.want(b.check("role=admin"), http.StatusForbidden, "")
 	b.want(b.get(site+"/.hydrastore/devices"), http.StatusOK, "in use now")
 	b.logIn().wantSessions(1) // the second login replaces the first
-	b.want(b.browser().post(backchannel.Path, "logout_token="+b.provider.LogoutToken()), http.StatusOK, "")
+	b.want(b.browser().post(backchannel.Path, "logout_token="+b.provider.LogoutToken(nil)), http.StatusOK, "")
 	b.want(b.check(""), http.StatusUnauthorized, "")
 }
 
@@ -111,23 +110,21 @@ func TestLogin_RejectsBadResponsesOfProvider(t *testing.T) {
 		return func(b *idptest.Behaviour) { b.IDTokenClaims = map[string]any{name: value} }
 	}
 	claim := func(name string, value any) change { return func(b *idptest.Behaviour) { b.Claims[name] = value } }
-	many := []string{"finance"}
-	for i := range contract.MaxGroupsBytes / 4 {
-		many = append(many, fmt.Sprintf("g%03d", i))
-	}
 	for text, changes := range map[string]map[string]change{
 		unavailable: {
-			"nonce": inToken("nonce", "x"), "aud": inToken("aud", "other"), "azp": inToken("azp", "other"),
-			"iss": inToken("iss", "https://id.example"), "exp": inToken("exp", 1), "sub": inToken("sub", "s-2"),
-			"signature":     func(b *idptest.Behaviour) { b.ForgeSignature = true },
+			"nonce": inToken("nonce", "x"), "sub": inToken("sub", "s-2"),
 			"token down":    func(b *idptest.Behaviour) { b.FailingPath = "/token" },
 			"keys down":     func(b *idptest.Behaviour) { b.FailingPath = "/keys" },
 			"UserInfo down": func(b *idptest.Behaviour) { b.FailingPath = "/userinfo" },
 		},
-		denied: {
-			"disabled": func(b *idptest.Behaviour) { b.Disabled = true }, "not allowed": claim("groups", "hr"),
-			"no name": claim("preferred_username", nil), "two lines": claim("preferred_username", "a\nb"),
-			"too many groups": claim("groups", many),
+		denied: {"disabled": func(b *idptest.Behaviour) { b.Disabled = true }},
+		permanent: {
+			"aud": inToken("aud", "other"), "azp": inToken("azp", "other"), "exp": inToken("exp", 1),
+			"iss":           inToken("iss", "https://id.example"),
+			"signature":     func(b *idptest.Behaviour) { b.ForgeSignature = true },
+			"client secret": func(b *idptest.Behaviour) { b.Secret = "another" },
+			"not allowed":   claim("groups", "hr"),
+			"no name":       claim("preferred_username", nil), "two lines": claim("preferred_username", "a\nb"),
 		},
 	} {
 		for name, change := range changes {
@@ -135,8 +132,15 @@ func TestLogin_RejectsBadResponsesOfProvider(t *testing.T) {
 				t.Parallel()
 				b := newFixture(t, func(c *idp.LoginConfig) { c.AllowedGroups = []string{"finance"} }).browser()
 				b.provider.Change(change)
-				status := map[string]int{unavailable: http.StatusServiceUnavailable, denied: http.StatusForbidden}[text]
-				b.want(b.tryLogIn(sitePath), status, text)
+				status := http.StatusForbidden
+				if text == unavailable {
+					status = http.StatusServiceUnavailable
+				}
+				page := b.tryLogIn(sitePath)
+				b.want(page, status, text)
+				if offersRetry := strings.Contains(page.Body.String(), ">Log in"); offersRetry == (text == permanent) {
+					t.Errorf("the page offers a retry: %t", offersRetry)
+				}
 				b.wantSessions(0)
 			})
 		}
@@ -214,7 +218,7 @@ func TestLogin_MapsClaims(t *testing.T) {
 	b.setClaim("realm_access", map[string]any{"roles": []any{"b", 7, "x,admins", "a"}})
 	b.logIn().wantHeaders("corp.ann@example.org", "a,b", "ann@example.org")
 	b.setClaim("email_verified", false)
-	b.want(b.tryLogIn(sitePath), http.StatusForbidden, denied)
+	b.want(b.tryLogIn(sitePath), http.StatusForbidden, "has not verified the e-mail address")
 
 	b = newFixture(t, func(c *idp.LoginConfig) { c.UserClaim = idp.DefaultLoginConfig().UserClaim }).browser()
 	b.setClaim("email_verified", false)
@@ -246,9 +250,15 @@ func TestLogin_WithoutAuthTimeIsNotRecent(t *testing.T) {
 	request := b.start(sitePath, "max_auth_age=")
 	request.Del("prompt")
 	request.Del("max_age")
-	b.want(b.get(b.provider.Authorize(request)), http.StatusSeeOther, "")
-	b.want(b.check(""), http.StatusNoContent, "")
+	b.want(b.get(b.provider.Authorize(request)), http.StatusForbidden, "auth_time")
+	b.wantEvent("login_failed", "auth_time")
+
+	b.provider.Change(func(b *idptest.Behaviour) { b.IDTokenClaims = map[string]any{"auth_time": 0} })
+	b.logIn().want(b.check(""), http.StatusNoContent, "")
 	b.want(b.check("max_auth_age=3600"), http.StatusUnauthorized, "")
+	b.restart(func(c *idp.LoginConfig) { c.AuthTime = idp.AuthTimeCallback })
+	b.want(b.get(b.provider.Authorize(b.start(sitePath, "max_auth_age="))), http.StatusSeeOther, "")
+	b.want(b.check("max_auth_age=3600"), http.StatusNoContent, "")
 }
 
 func TestConsole_RequiresMappedRole(t *testing.T) {
@@ -258,6 +268,7 @@ func TestConsole_RequiresMappedRole(t *testing.T) {
 	b.setClaim("groups", []string{"admin"})
 	b.want(b.tryLogIn(consolePath), http.StatusForbidden, "requires")
 	b.wantSessions(0)
+	b.wantEvent("login_failed", "no role that opens the console")
 
 	b.setClaim("groups", []string{"operators"})
 	done := b.get(b.provider.Authorize(b.start(consolePath, "return_to=/console/policies")))

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -52,13 +52,20 @@ func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*cont
 	}
 	p := ps.byIssuer(unverified.Issuer)
 	if p == nil {
-		return nil, errInvalidToken("the token's issuer is not among oidc.issuers")
+		err := errInvalidToken("the token's issuer is not among oidc.issuers")
+		ps.warnings.Log(ps.config.Logger, slog.LevelWarn, "issuer", "rejected a logout token", slog.Any("error", err))
+		return nil, err
 	}
-	return p.verifyLogoutToken(ctx, token)
+	end, err := p.verifyLogoutToken(ctx, token)
+	if session.CodeOf(err) == session.CodeInvalid {
+		p.warn("rejected a logout token", err)
+	}
+	return end, err
 }
 
-// verifyLogoutToken validates a token according to section 2.6 of the specification. go-oidc checks the signature,
-// algorithm, iss, exp, jti, events, nonce, sub and sid. This function adds typ, the event's value, iat and aud.
+// verifyLogoutToken validates a token according to section 2.6 of the specification. go-oidc checks the signature, the
+// algorithm and iss. Its VerifyLogout requires exp, which the specification added in its errata of 2023, and which Ory
+// Hydra, Glewlwyd and LemonLDAP::NG omit.
 func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*contract.ProviderLogout, error) {
 	var header struct {
 		Type string `json:"typ"`
@@ -74,28 +81,26 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 		return nil, p.reportKeysUnavailable(err)
 	}
 	// The library's audience check accepts only one client ID, but a provider may have several.
-	token, err := metadata.Verifier(&oidc.Config{SkipClientIDCheck: true, Now: p.config.Now}).VerifyLogout(ctx, rawToken)
-	if err != nil {
-		return nil, p.sanitizeVerificationError(err)
+	verifier := metadata.Verifier(&oidc.Config{SkipClientIDCheck: true, SkipExpiryCheck: true})
+	token, err := verifier.Verify(ctx, rawToken)
+	var claims claimSet
+	if err != nil || token.Claims(&claims) != nil { // the library's message can contain claims
+		if failed := p.documents.lastFetchError(); failed != nil {
+			return nil, p.reportKeysUnavailable(failed)
+		}
+		return nil, errInvalidToken("the token's signature or algorithm is not the provider's, or a claim is malformed")
 	}
-	var claims struct {
-		Events map[string]map[string]any `json:"events"`
-	}
-	if err := token.Claims(&claims); err != nil || claims.Events[logoutEvent] == nil {
-		return nil, errInvalidToken("the token has no logout event (events)")
-	}
-	now := p.config.Now()
-	switch {
-	case token.IssuedAt.IsZero() || token.IssuedAt.After(now.Add(maxClockSkew)):
-		return nil, errInvalidToken("the token was not issued yet (iat): compare the clocks")
-	case now.Sub(token.IssuedAt) >= maxTokenAge:
-		return nil, errInvalidToken("the token is too old (iat)")
+	if err := checkLogoutClaims(token, claims, p.config.Now()); err != nil {
+		return nil, err
 	}
 	end := &contract.ProviderLogout{
-		ProviderIdentity: session.ProviderIdentity{Issuer: token.Issuer, Subject: token.Subject, SID: token.SessionID},
+		ProviderIdentity: session.ProviderIdentity{Issuer: p.issuer, Subject: token.Subject, SID: claims.text("sid")},
 		// The token ID is hashed like a subject. The issuer suffix keeps the two kinds of hash from colliding.
-		Token:       contract.SubjectHash(session.ProviderIdentity{Issuer: token.Issuer + " jti", Subject: token.TokenID}),
-		TokenExpiry: minTime(token.Expiry, token.IssuedAt.Add(maxTokenAge)),
+		Token:       contract.SubjectHash(session.ProviderIdentity{Issuer: p.issuer + " jti", Subject: claims.text("jti")}),
+		TokenExpiry: token.IssuedAt.Add(maxTokenAge),
+	}
+	if !token.Expiry.IsZero() && token.Expiry.Before(end.TokenExpiry) {
+		end.TokenExpiry = token.Expiry
 	}
 	known := false
 	for _, client := range p.clients {
@@ -113,25 +118,29 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 	return end, nil
 }
 
-func minTime(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
-}
-
-// sanitizeVerificationError explains why a token was rejected. The library's message contains claims and must not be
-// exposed.
-func (p *provider) sanitizeVerificationError(err error) error {
-	var expired *oidc.TokenExpiredError
-	if errors.As(err, &expired) {
+func checkLogoutClaims(token *oidc.IDToken, claims claimSet, now time.Time) error {
+	events, _ := claims["events"].(map[string]any)
+	_, isLogout := events[logoutEvent].(map[string]any)
+	_, hasNonce := claims["nonce"]
+	switch {
+	case !isLogout:
+		return errInvalidToken("the token has no logout event (events)")
+	case hasNonce:
+		return errInvalidToken("the token has a nonce, like an ID token")
+	case claims.text("jti") == "":
+		return errInvalidToken("the token has no ID (jti)")
+	case token.Subject == "" && claims.text("sid") == "":
+		return errInvalidToken("the token names no user and no session (sub, sid)")
+	case token.IssuedAt.IsZero():
+		return errInvalidToken("the token has no time of issue (iat)")
+	case token.IssuedAt.After(now.Add(maxClockSkew)):
+		return errInvalidToken("the token was not issued yet (iat): compare the clocks")
+	case now.Sub(token.IssuedAt) >= maxTokenAge:
+		return errInvalidToken("the token is too old (iat)")
+	case !token.Expiry.IsZero() && token.Expiry.Before(now):
 		return errInvalidToken("the token has expired (exp)")
 	}
-	if failed := p.documents.lastFetchError(); failed != nil {
-		return p.reportKeysUnavailable(failed)
-	}
-	return errInvalidToken("the token is not valid: its signature, or one of iss, jti, exp, events, nonce, sub and sid, " +
-		"does not conform to OpenID Connect Back-Channel Logout 1.0")
+	return nil
 }
 
 // reportKeysUnavailable logs the cause, and returns an error without it.

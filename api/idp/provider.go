@@ -3,35 +3,34 @@ package idp
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
-	"golang.org/x/oauth2"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
 
-const (
-	// discoveryTTL is how long a provider's discovery document is cached. Its keys are fetched again whenever a token
-	// names an unknown key.
-	discoveryTTL = time.Hour
-	// warningInterval is the least time between two warnings about one provider. Any client can cause them.
-	warningInterval = 10 * time.Second
-)
+// discoveryTTL is how long a provider's discovery document is cached. Its keys are fetched again whenever a token names
+// an unknown key.
+const discoveryTTL = time.Hour
 
 // Providers holds the identity providers of one node. Its methods are safe for concurrent use.
 type Providers struct {
-	config  Config
-	all     []*provider
-	clients []*Client
+	config   Config
+	all      []*provider
+	clients  []*Client
+	warnings loglimit.Limiter // that concern no single provider
+
+	// refreshing outlives the context of Run, so that a node that stops loses no refresh token. Close ends it.
+	refreshing     context.Context
+	abortRefreshes context.CancelFunc
 }
 
 // provider is one identity provider and its configured clients.
@@ -42,11 +41,12 @@ type provider struct {
 	// discover fetches the discovery document under the node's context.
 	discover  func() (*oidc.Provider, error)
 	documents *cachingTransport
-	uncached  *http.Client // for requests that carry credentials
+	transport boundedTransport
+	uncached  *http.Client // for requests that carry credentials. Their contexts need a deadline
 	// redemptions shares the requests for authorization codes between subnets, because any client can cause them. It
 	// leaves half of the connections to revalidation.
 	redemptions *fairqueue.Semaphore
-	warnedAt    atomic.Int64 // Unix nanoseconds
+	warnings    loglimit.Limiter
 
 	mu           sync.Mutex // held during discovery, which Config.Timeout bounds
 	metadata     *oidc.Provider
@@ -61,7 +61,12 @@ func New(ctx context.Context, c Config) (*Providers, error) {
 	c.Timeout, c.Logger = cmp.Or(c.Timeout, DefaultTimeout), cmp.Or(c.Logger, slog.Default())
 	c.RevalidationInterval = cmp.Or(c.RevalidationInterval, DefaultRevalidationInterval)
 	c.MaxOutage = cmp.Or(c.MaxOutage, DefaultMaxOutage)
+	c.RefreshTimeout = cmp.Or(c.RefreshTimeout, DefaultRefreshTimeout)
+	if c.ReportRejection == nil {
+		c.ReportRejection = func(contract.RejectedLogin) {}
+	}
 	ps := &Providers{config: c}
+	ps.refreshing, ps.abortRefreshes = context.WithCancel(context.WithoutCancel(ctx))
 	for _, i := range c.Issuers {
 		p := ps.byIssuer(i.URL)
 		if p == nil {
@@ -85,15 +90,18 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	documents := &cachingTransport{transport: transport, now: c.Now, cache: map[string]cachedResponse{}}
 	ctx = oidc.ClientContext(ctx, &http.Client{Transport: documents, Timeout: c.Timeout})
 	return &provider{
-		issuer: issuer, config: c, documents: documents,
+		issuer: issuer, config: c, documents: documents, transport: transport,
 		redemptions: fairqueue.NewSemaphore(maxConnections/2, "logins at the identity provider"),
 		discover:    func() (*oidc.Provider, error) { return oidc.NewProvider(ctx, issuer) },
 		uncached: &http.Client{
-			Transport: transport, Timeout: c.Timeout,
+			Transport:     transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
 }
+
+// Close aborts the refreshes for which Run still waits.
+func (ps *Providers) Close() { ps.abortRefreshes() }
 
 // Clients returns the clients through which users can log in, in the order of the configuration.
 func (ps *Providers) Clients() []*Client { return ps.clients }
@@ -123,29 +131,12 @@ func (p *provider) cachedMetadata() (*oidc.Provider, error) {
 	return p.metadata, nil
 }
 
-// warn logs a failure, unless one was logged within warningInterval. err must contain no token.
-func (p *provider) warn(message string, err error) {
-	last, now := p.warnedAt.Load(), p.config.Now().UnixNano()
-	if now-last >= warningInterval.Nanoseconds() && p.warnedAt.CompareAndSwap(last, now) {
-		p.config.Logger.Warn(message, slog.String("issuer", p.issuer), slog.Any("error", err))
+// warn logs a failure, but limits the rate of each message, because any client can cause some. err may be nil, and
+// must contain no token.
+func (p *provider) warn(message string, err error, attributes ...any) {
+	attributes = append(attributes, slog.String("issuer", p.issuer))
+	if err != nil {
+		attributes = append(attributes, slog.Any("error", err))
 	}
-}
-
-// errInvalidGrant means that the provider has rejected a code or a refresh token (RFC 6749, section 5.2).
-var errInvalidGrant = errors.New("invalid_grant")
-
-// redactRequestError describes a failed request without the response's body, which may repeat a token.
-func redactRequestError(endpoint string, err error) error {
-	var rejected *oauth2.RetrieveError
-	var failed *url.Error
-	switch {
-	case errors.As(err, &rejected) && rejected.ErrorCode == errInvalidGrant.Error():
-		return errInvalidGrant
-	case rejected != nil:
-		return fmt.Errorf("the %s endpoint returned status %d and the error %.32q", endpoint,
-			rejected.Response.StatusCode, rejected.ErrorCode)
-	case errors.As(err, &failed):
-		return fmt.Errorf("request the %s endpoint: %w", endpoint, failed)
-	}
-	return fmt.Errorf("the %s endpoint returned an error or a malformed response", endpoint)
+	p.warnings.Log(p.config.Logger, slog.LevelWarn, message, message, attributes...)
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
-	"golang.org/x/oauth2"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 )
@@ -22,7 +21,7 @@ const (
 	// maxRetryDelay is the longest time between two attempts to revalidate a session while its provider fails.
 	maxRetryDelay = time.Minute
 	// maxRecordAttempts bounds the attempts to record a result. The provider may have replaced the refresh token, so a
-	// lost result can end the session.
+	// lost result can leave the session without one.
 	maxRecordAttempts = 3
 )
 
@@ -32,8 +31,8 @@ type Service interface {
 	RecordRevalidation(context.Context, contract.Revalidation) (time.Time, error)
 }
 
-// Run discovers the providers, and revalidates sessions until ctx is done. It finishes a batch that it has begun, so
-// the service must accept writes until Run returns.
+// Run discovers the providers, and revalidates sessions until ctx is done. It finishes a batch that it has begun,
+// unless Close is called, so the service must accept writes until Run returns.
 func (ps *Providers) Run(ctx context.Context, service Service) {
 	var discoveries sync.WaitGroup
 	for _, p := range ps.all {
@@ -44,6 +43,13 @@ func (ps *Providers) Run(ctx context.Context, service Service) {
 		})
 	}
 	discoveries.Wait()
+	for _, c := range ps.clients {
+		if metadata, err := c.provider.cachedMetadata(); err == nil {
+			if suggestion := c.suggestPreset(documentOf(metadata)); suggestion != "" {
+				c.provider.warn(suggestion, nil)
+			}
+		}
+	}
 	for ctx.Err() == nil {
 		if ps.RevalidateDue(ctx, service) < revalidationBatch {
 			select {
@@ -53,29 +59,29 @@ func (ps *Providers) Run(ctx context.Context, service Service) {
 		}
 	}
 	for _, p := range ps.all {
-		p.uncached.CloseIdleConnections()
+		p.transport.CloseIdleConnections()
 	}
 }
 
 // RevalidateDue revalidates one batch of the sessions that are due, unless another node is responsible for them. It
-// returns how many results it has recorded.
+// returns for how many of them the log has accepted the writes.
 func (ps *Providers) RevalidateDue(ctx context.Context, service Service) int {
 	due, err := service.ClaimDueSessions(ctx, revalidationBatch)
 	if err != nil {
 		return 0 // the node is not ready, which it reports itself
 	}
-	ctx = context.WithoutCancel(ctx)
 	errs := make([]error, len(due))
 	var work sync.WaitGroup
+	sharing := map[string]bool{} // users whose sessions are all covered by one revalidation
 	for i, s := range due {
-		work.Go(func() {
-			result := ps.revalidate(ctx, s)
-			for range maxRecordAttempts {
-				if _, errs[i] = service.RecordRevalidation(ctx, result); errs[i] == nil {
-					return
-				}
-			}
-		})
+		c, tokens := clientOf(ps.clients, s)
+		switch {
+		case c == nil:
+			work.Go(func() { errs[i] = record(ps.refreshing, service, ps.withoutClient(s)) })
+		case !sharing[s.User]:
+			sharing[s.User] = c.login.RefreshTokenPerUser
+			work.Go(func() { errs[i] = c.revalidate(ps.refreshing, service, s, tokens) })
+		}
 	}
 	work.Wait()
 	failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
@@ -86,62 +92,123 @@ func (ps *Providers) RevalidateDue(ctx context.Context, service Service) int {
 	return len(due) - len(failed)
 }
 
-// revalidate asks a session's provider whether the session may continue.
-func (ps *Providers) revalidate(ctx context.Context, s contract.ProviderSession) contract.Revalidation {
-	result := contract.Revalidation{ProviderSession: s, RevalidateIn: min(maxRetryDelay, ps.config.RevalidationInterval)}
-	at := slices.IndexFunc(ps.clients, func(c *Client) bool { return c.HasUser(s.User) })
-	if at < 0 {
-		return result // the provider was removed from the configuration, so the session expires
-	}
-	c := ps.clients[at]
-	claims, err := c.refresh(ctx, &result.ProviderSession)
-	if err != nil {
-		if errors.Is(err, errInvalidGrant) {
-			result.Refusal = contract.RefusedByProvider
-		} else {
-			c.provider.warn("cannot revalidate sessions; they end within oidc.max_outage unless the provider recovers", err)
-		}
-		return result
-	}
-	user, grant, err := c.grantFor(claims)
-	switch {
-	case err != nil:
-		result.Refusal = contract.RefusedNotAllowed
-	case user != s.User:
-		result.Refusal = contract.RefusedRenamed
-	default:
-		result.Grant, result.RevalidateIn = &grant, ps.config.RevalidationInterval
-	}
-	return result
+// withoutClient returns the change to a session whose tokens this node cannot decrypt. It keeps them, because during a
+// rolling restart another node may have the secret.
+func (ps *Providers) withoutClient(s contract.ProviderSession) contract.Revalidation {
+	ps.warnings.Log(ps.config.Logger, slog.LevelWarn, "tokens", "cannot revalidate sessions: their provider was "+
+		"removed or renamed, or their client secret is not in previous_client_secret_files")
+	s.Unconfirmed = true
+	return contract.Revalidation{ProviderSession: s, RevalidateIn: ps.config.RevalidationInterval}
 }
 
-// refreshPurpose binds an encrypted refresh token to its user.
-func refreshPurpose(user string) string { return "refresh " + user }
+// retryDelay is the time between two attempts to revalidate a session while its provider fails.
+func (c *Config) retryDelay() time.Duration { return min(maxRetryDelay, c.RevalidationInterval) }
 
-// refresh uses a session's refresh token, and returns the user's current claims. It stores the next refresh token in s,
-// even if it fails later.
-func (c *Client) refresh(ctx context.Context, s *contract.ProviderSession) (claimSet, error) {
-	var subject, refreshToken string
-	if !c.open(refreshPurpose(s.User), s.Tokens, &subject, &refreshToken) {
-		return nil, errors.New("the refresh token is missing, or was encrypted under another client secret")
+// revalidate asks a session's provider whether the session may continue, and records the outcome:
+//  1. It records that the refresh token may have been used, and postpones the session. So no other node sends the same
+//     token, and a node that fails leaves an unknown outcome behind.
+//  2. It sends the token.
+//  3. It records a confirmation, a refusal or an unknown outcome.
+func (c *Client) revalidate(
+	ctx context.Context, service Service, s contract.ProviderSession, tokens sessionTokens,
+) error {
+	config := c.provider.config
+	metadata, err := c.prepareRefresh(tokens)
+	if err != nil {
+		return record(ctx, service, c.unknownOutcome(s, tokens, err))
+	}
+	inFlight := tokens
+	inFlight.MaybeUsed = true
+	const requestsPerRefresh = 2 // to the token endpoint and the UserInfo endpoint
+	claim := c.revalidation(s, inFlight, requestsPerRefresh*config.RefreshTimeout+maxRetryDelay)
+	s.DueAt, err = service.RecordRevalidation(ctx, claim)
+	if err != nil || s.DueAt.IsZero() {
+		return err
+	}
+	current, err := c.refresh(ctx, metadata, &tokens)
+	if errors.Is(err, errNoResponse) {
+		c.refreshes.open(config.Now(), config.retryDelay())
+	} else {
+		c.refreshes.close()
+	}
+	return record(ctx, service, c.outcome(s, tokens, current, err))
+}
+
+func record(ctx context.Context, service Service, r contract.Revalidation) (err error) {
+	for range maxRecordAttempts {
+		if _, err = service.RecordRevalidation(ctx, r); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// prepareRefresh returns the provider's metadata, or why no refresh can be sent now.
+func (c *Client) prepareRefresh(tokens sessionTokens) (*oidc.Provider, error) {
+	const trialsPerOutage = 16 // at least; a session needs one in the first half of Config.MaxOutage
+	config := c.provider.config
+	if tokens.RefreshToken == "" {
+		return nil, errors.New("the provider issued no refresh token, or it was lost")
 	}
 	metadata, err := c.provider.cachedMetadata()
+	if err == nil && !c.refreshes.allow(config.Now(), config.MaxOutage/trialsPerOutage) {
+		err = errors.New("refreshes are paused, because the last ones got no response")
+	}
+	return metadata, err
+}
+
+// outcome returns the change to a session after a refresh that has returned current or failed with err.
+func (c *Client) outcome(
+	s contract.ProviderSession, tokens sessionTokens, current profile, err error,
+) contract.Revalidation {
+	refusal := contract.Revalidation{ProviderSession: s, SharesTokens: c.login.RefreshTokenPerUser}
+	if errors.Is(err, errRefused) {
+		refusal.Refusal = contract.RefusedByProvider
+		return refusal
+	}
 	if err != nil {
-		return nil, err
+		return c.unknownOutcome(s, tokens, err)
 	}
-	ctx = oidc.ClientContext(ctx, c.provider.uncached)
-	tokens, err := c.oauthConfig(metadata, "").TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
-	if err != nil {
-		return nil, redactRequestError("token", err)
+	user, grant, rejected := c.grantFor(current)
+	switch {
+	case rejected != nil && rejected.reason == contract.RejectedGroupOverage:
+		return c.unknownOutcome(s, tokens, errors.New(rejected.cause))
+	case rejected != nil:
+		refusal.Refusal = contract.RefusedNotAllowed
+		return refusal
+	case user != s.User:
+		refusal.Refusal = contract.RefusedRenamed
+		return refusal
 	}
-	next := c.seal(refreshPurpose(s.User), subject, tokens.RefreshToken)
-	if len(next) > contract.MaxProviderTokensBytes {
-		return nil, errors.New("the new refresh token is too long")
+	s.Unconfirmed = false
+	confirmation := c.revalidation(s, tokens, c.provider.config.RevalidationInterval)
+	confirmation.Grant = &grant
+	return confirmation
+}
+
+// unknownOutcome logs cause, and returns the change that lets a session continue with its last claims.
+func (c *Client) unknownOutcome(s contract.ProviderSession, tokens sessionTokens, cause error) contract.Revalidation {
+	c.provider.warn("cannot revalidate sessions; they end within oidc.max_outage unless the provider recovers", cause)
+	delay := c.provider.config.retryDelay()
+	switch {
+	case tokens.RefreshToken == "":
+		delay = c.provider.config.MaxOutage
+	case errors.Is(cause, errNoResponse): // let another session make the next trial
+		delay = c.provider.config.RevalidationInterval
 	}
-	s.Tokens = next
-	idToken, err := c.idTokenClaims(ctx, metadata, tokens)
-	if err != nil {
-		return nil, err
+	s.Unconfirmed = true
+	return c.revalidation(s, tokens, delay)
+}
+
+// revalidation returns the change that stores a session's tokens and postpones it.
+func (c *Client) revalidation(
+	s contract.ProviderSession, tokens sessionTokens, delay time.Duration,
+) contract.Revalidation {
+	if sealed, err := c.sealTokens(tokens); err == nil {
+		s.Tokens = sealed
+	} else {
+		c.provider.warn("cannot store the tokens of a session, so it will not be revalidated again", err)
+		s.Tokens = nil
 	}
-	return c.withUserInfo(ctx, metadata, tokens, idToken, subject)
+	return contract.Revalidation{ProviderSession: s, SharesTokens: c.login.RefreshTokenPerUser, RevalidateIn: delay}
 }

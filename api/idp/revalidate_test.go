@@ -1,6 +1,8 @@
 package idp_test
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"testing"
 	"time"
@@ -37,17 +39,18 @@ func TestRevalidation_IsNoUseOfSession(t *testing.T) {
 
 func TestRevalidation_RevokesRejectedUser(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*idptest.Behaviour){
-		"disabled":    func(b *idptest.Behaviour) { b.Disabled = true },
-		"not allowed": func(b *idptest.Behaviour) { b.Claims["groups"] = []string{"hr"} },
-		"renamed":     func(b *idptest.Behaviour) { b.Claims["preferred_username"] = "bob" },
+	for cause, change := range map[string]func(*idptest.Behaviour){
+		"refused to confirm": func(b *idptest.Behaviour) { b.Disabled = true },
+		"no longer allowed":  func(b *idptest.Behaviour) { delete(b.Claims, "groups") },
+		"has another name":   func(b *idptest.Behaviour) { b.Claims["preferred_username"] = "bob" },
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(cause, func(t *testing.T) {
 			t.Parallel()
 			b := newFixture(t, func(c *idp.LoginConfig) { c.AllowedGroups = []string{"finance"} }).browser().logIn()
 			b.provider.Change(change)
 			b.revalidateAfter(interval)
 			b.want(b.check(""), http.StatusUnauthorized, "")
+			b.wantEvent("session_ended", cause)
 		})
 	}
 }
@@ -82,6 +85,8 @@ func TestRevalidation_LongOutageEndsSessionsGradually(t *testing.T) {
 	}
 	f.must(f.service.Log.Advance(maxOutage/4 + time.Millisecond)) // also if no node revalidates
 	f.wantSessions(0)
+	f.wantEvent("session_ended", "could not confirm")
+	f.wantUnconfirmed(0)
 }
 
 func TestRevalidation_WithoutRefreshTokenSessionEnds(t *testing.T) {
@@ -89,6 +94,7 @@ func TestRevalidation_WithoutRefreshTokenSessionEnds(t *testing.T) {
 	f := newFixture(t)
 	f.provider.Change(func(b *idptest.Behaviour) { b.NoRefreshToken = true })
 	b := f.browser().logIn()
+	f.wantUnconfirmed(1)
 	f.revalidateAfter(maxOutage/2 - time.Millisecond)
 	b.want(b.check(""), http.StatusNoContent, "")
 	f.revalidateAfter(maxOutage/2 + time.Millisecond)
@@ -106,4 +112,214 @@ func TestRevalidation_RunsOnOneNode(t *testing.T) {
 	if held, _, err := b.service.AcquireLease(t.Context(), "other", "revalidation", time.Minute, nil); held || err != nil {
 		t.Errorf("another node holds the lease: %t, %v", held, err)
 	}
+}
+
+func TestRevalidation_TellsRefusalFromOtherFailures(t *testing.T) {
+	t.Parallel()
+	withError := func(status int, code string) idptest.Response {
+		return idptest.Response{Status: status, Body: `{"error":"` + code + `"}`}
+	}
+	gateway := func(status int) idptest.Response {
+		return idptest.Response{Status: status, ContentType: "text/html", Body: "<h1>Blocked</h1>"}
+	}
+	for name, c := range map[string]struct {
+		path     string
+		response idptest.Response
+		refused  bool
+	}{
+		"invalid_request":      {"/token", withError(400, "invalid_request"), true},
+		"interaction_required": {"/token", withError(400, "interaction_required"), true},
+		"empty 400":            {"/token", idptest.Response{Status: 400}, true},
+		"invalid_grant as 401": {"/token", withError(401, "invalid_grant"), true},
+		"access_denied as 403": {"/token", withError(403, "access_denied"), true},
+		"UserInfo 401":         {"/userinfo", idptest.Response{Status: 401}, true},
+		"UserInfo 403":         {"/userinfo", withError(403, "access_denied"), true},
+
+		"invalid_client":       {"/token", withError(400, "invalid_client"), false},
+		"unauthorized_client":  {"/token", withError(400, "unauthorized_client"), false},
+		"access_denied as 401": {"/token", withError(401, "access_denied"), false},
+		"temporary":            {"/token", withError(400, "temporarily_unavailable"), false},
+		"rate limit":           {"/token", withError(429, "too_many_requests"), false},
+		"gateway 400":          {"/token", gateway(400), false},
+		"gateway 403":          {"/token", gateway(403), false},
+		"gateway 404":          {"/token", gateway(404), false},
+		"UserInfo gateway 403": {"/userinfo", gateway(403), false},
+		"UserInfo 429":         {"/userinfo", idptest.Response{Status: 429}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newFixture(t).browser().logIn()
+			b.setResponse(c.path, c.response)
+			b.revalidateAfter(interval)
+			if c.refused {
+				b.wantSessions(0)
+				return
+			}
+			b.wantUnconfirmed(1)
+			b.provider.Change(func(b *idptest.Behaviour) { b.Responses = nil })
+			b.revalidateAfter(interval)
+			b.wantSessions(1)
+			b.wantUnconfirmed(0)
+		})
+	}
+}
+
+// dropResponses makes the provider close the connection after it has processed a refresh.
+func (f *fixture) dropResponses(drop bool) {
+	f.provider.Change(func(b *idptest.Behaviour) {
+		b.AfterRefresh = nil
+		if drop {
+			b.AfterRefresh = func() { panic(http.ErrAbortHandler) }
+		}
+	})
+}
+
+// revalidateLater is revalidateAfter with the nodes' own clocks advanced, too.
+func (f *fixture) revalidateLater(d time.Duration) {
+	f.Helper()
+	f.ahead.Add(int64(d))
+	f.revalidateAfter(d)
+}
+
+func TestRevalidation_LostResponseIsNoLogout(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser().logIn()
+	b.dropResponses(true)
+	b.revalidateLater(interval)
+	b.dropResponses(false)
+	for range 4 {
+		b.revalidateLater(interval)
+	}
+	b.want(b.check(""), http.StatusNoContent, "")
+	b.wantUnconfirmed(1)
+	if got := b.provider.Refreshes(); got != 2 {
+		t.Errorf("the token was sent %d times, want 2: never again after its refusal", got)
+	}
+	b.revalidateAfter(maxOutage)
+	b.wantEvent("session_ended", "could not confirm")
+}
+
+// A lost response cannot explain the refusal of a token that the provider does not replace.
+func TestRevalidation_RefusalOfReusableTokenAlwaysCounts(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser().logIn()
+	b.provider.Change(func(b *idptest.Behaviour) { b.KeepRefreshToken = true })
+	b.revalidateLater(interval)
+	b.dropResponses(true)
+	b.revalidateLater(interval)
+	b.dropResponses(false)
+	b.provider.Change(func(b *idptest.Behaviour) { b.Disabled = true })
+	b.revalidateLater(interval)
+	b.wantSessions(0)
+}
+
+// failingService is the service of a node that fails after its first write.
+type failingService struct {
+	idp.Service
+	writes int
+}
+
+func (s *failingService) RecordRevalidation(ctx context.Context, r contract.Revalidation) (time.Time, error) {
+	s.writes++
+	if s.writes > 1 {
+		return time.Time{}, errors.New("the node has failed")
+	}
+	return s.Service.RecordRevalidation(ctx, r)
+}
+
+func TestRevalidation_FailedNodeCausesNoLogout(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser().logIn()
+	b.must(b.service.Log.Advance(interval))
+	b.providers.RevalidateDue(t.Context(), &failingService{Service: b.service})
+	if b.revalidateAfter(idp.DefaultRefreshTimeout) != 0 {
+		t.Error("another node sent the token while the first one could still be waiting")
+	}
+	b.revalidateAfter(3 * time.Minute)
+	b.wantSessions(1)
+	b.wantUnconfirmed(1)
+}
+
+func TestRevalidation_PausesWhileResponsesAreLost(t *testing.T) {
+	t.Parallel()
+	const sessions, batch = 50, 32
+	f := newFixture(t)
+	for range sessions {
+		f.browser().logIn()
+	}
+	f.dropResponses(true)
+	f.revalidateLater(interval)
+	first := f.provider.Refreshes()
+	f.revalidateLater(interval)
+	f.revalidateLater(interval)
+	if later := f.provider.Refreshes() - first; first > batch || later == 0 || later > 2 {
+		t.Errorf("got %d refreshes and then %d, want one batch and then single trials", first, later)
+	}
+	f.wantUnconfirmed(sessions)
+	f.dropResponses(false)
+	f.revalidateLater(2 * interval) // the trial
+	f.revalidateLater(interval)
+	f.wantSessions(sessions)
+	if got := f.provider.Refreshes() - first; got < sessions {
+		t.Errorf("got %d refreshes after the first batch, want one for each session", got)
+	}
+}
+
+func TestRevalidation_KeepsClaimsOfAbsentIDToken(t *testing.T) {
+	t.Parallel()
+	abridged := map[string]any{"groups": nil, "email": nil, "email_verified": nil, "preferred_username": nil}
+	for name, change := range map[string]func(*idptest.Behaviour){
+		"no ID token":       func(b *idptest.Behaviour) { b.NoIDTokenRefresh = true },
+		"abridged ID token": func(b *idptest.Behaviour) { b.IDTokenClaims = abridged },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, func(c *idp.LoginConfig) { c.AllowedGroups = []string{"finance"} })
+			f.provider.Change(func(b *idptest.Behaviour) { b.UserInfoClaims = abridged })
+			b := f.browser().logIn()
+			f.provider.Change(change)
+			f.revalidateAfter(interval)
+			f.revalidateAfter(interval)
+			b.wantHeaders("corp.ann", "finance", "ann@example.org")
+			f.wantUnconfirmed(0)
+		})
+	}
+}
+
+func TestRevalidation_SurvivesNewClientSecret(t *testing.T) {
+	t.Parallel()
+	const next = "the-next-client-secret"
+	b := newFixture(t).browser().logIn()
+	b.provider.Change(func(b *idptest.Behaviour) { b.Secret = next })
+	b.revalidateAfter(interval)
+	b.wantUnconfirmed(1)
+	b.restart(func(c *idp.LoginConfig) {
+		c.PreviousClientSecrets = []func() string{c.ClientSecret}
+		c.ClientSecret = func() string { return next }
+	})
+	b.revalidateAfter(interval)
+	b.wantUnconfirmed(0)
+	b.restart(func(c *idp.LoginConfig) { c.PreviousClientSecrets = nil })
+	b.revalidateAfter(interval)
+	b.wantUnconfirmed(0)
+	b.wantSessions(1)
+}
+
+func TestRevalidation_SharesOneTokenPerUser(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *idp.LoginConfig) { c.RefreshTokenPerUser = true })
+	f.provider.Change(func(b *idptest.Behaviour) { b.OneRefreshToken = true })
+	laptop, phone, tablet := f.browser().logIn(), f.browser().logIn(), f.browser().logIn()
+	f.revalidateAfter(interval)
+	f.want(tablet.post("/.hydrastore/logout", ""), http.StatusOK, "You are logged out")
+	f.setClaim("groups", []string{"hr"})
+	f.revalidateAfter(interval)
+	laptop.wantHeaders("corp.ann", "hr", "ann@example.org")
+	phone.wantHeaders("corp.ann", "hr", "ann@example.org")
+	if got := f.provider.Refreshes(); got != 2 {
+		t.Errorf("got %d refreshes, want one per interval", got)
+	}
+	f.provider.Change(func(b *idptest.Behaviour) { b.Disabled = true })
+	f.revalidateAfter(interval)
+	f.wantSessions(0)
 }

@@ -97,7 +97,7 @@ func TestSiteKey_FollowsProvider(t *testing.T) {
 	b.must(b.service.Log.Advance(time.Since(b.service.Now()))) // the log checks the expiry of the logout token
 	check := b.logIn().createSiteKey()
 	b.want(check("group=finance"), http.StatusNoContent, "")
-	b.want(b.browser().post(backchannel.Path, "logout_token="+b.provider.LogoutToken()), http.StatusOK, "")
+	b.want(b.browser().post(backchannel.Path, "logout_token="+b.provider.LogoutToken(nil)), http.StatusOK, "")
 	b.want(check(""), http.StatusForbidden, "")
 
 	b.logIn().setClaim("groups", []string{"hr"})

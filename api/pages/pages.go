@@ -67,6 +67,7 @@ type Service interface {
 	ReplaceRecoveryCodes(context.Context, contract.Call) ([]string, error)
 	CheckSetupLink(context.Context, contract.SetupToken) (session.SetupSteps, error)
 	SetPasswordByLink(ctx context.Context, c contract.Call, link contract.SetupToken, password string) error
+	ProviderSessionOf(session.ID) *contract.ProviderSession
 	Ready(local bool) error
 }
 
@@ -77,6 +78,7 @@ type pageHandler struct {
 	templates     *templates
 	sites         siteRegistry
 	providers     []providerLogin
+	clients       []*idp.Client  // of the providers
 	loginProvider *providerLogin // nil = the user chooses
 
 	organization string
@@ -117,7 +119,7 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		return protocol.Protocol{}, err
 	}
 	p := &pageHandler{
-		service: service, paths: pathsWithPrefix(c.Prefix), templates: t,
+		service: service, paths: pathsWithPrefix(c.Prefix), templates: t, clients: c.Providers,
 		organization: c.Organization, siteKeys: c.SiteKeys, rememberMe: c.RememberMe,
 	}
 	if p.sites, err = newSiteRegistry(c); err != nil {

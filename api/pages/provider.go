@@ -75,7 +75,11 @@ func (l providerLogin) finish(ctx context.Context, r *protocol.Request, _ url.Va
 	return resp, nil
 }
 
-// failure returns an error that is shown on the login page.
+// failure returns an error that is shown on the login page, or without it if another login cannot succeed.
 func (l providerLogin) failure(r *protocol.Request, returnTo string, err error) error {
-	return &pageError{view: l.pages.newLoginView(r, returnTo), err: err}
+	v := l.pages.newLoginView(r, returnTo)
+	if idp.IsPermanent(err) {
+		v.Page, v.Permanent = pageMessage, true
+	}
+	return &pageError{view: v, err: err}
 }

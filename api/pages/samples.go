@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,6 +19,7 @@ func templateValidationViews() (all []pageView) {
 		problemUnknownSite, problemHandoff, problemCurrentPassword, problemRepeatedPassword, problemNewPassword,
 		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin, contract.FieldSiteKey,
 		contract.FieldEnrollment, contract.FieldSetupLink,
+		idp.FieldPermanent, problemProviderLogout,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}

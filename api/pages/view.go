@@ -45,6 +45,8 @@ type pageView struct {
 	// browser keeps the fragment of the requested URL, which the server never sees.
 	AtLoginURL bool
 
+	Permanent bool // another login would fail in the same way
+
 	Organization string // "" = not configured
 	Site         string // the host that the login is for; "" = unknown
 	AtLoginHost  bool   // the host has no site behind it
@@ -112,7 +114,7 @@ func newErrorView(publicErr *session.Error) *errorView {
 	}
 	switch publicErr.Field {
 	case session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldEnrollment,
-		contract.FieldSetupLink, contract.FieldPin:
+		contract.FieldSetupLink, contract.FieldPin, idp.FieldPermanent:
 		return &errorView{Code: publicErr.Field, Detail: publicErr.Message}
 	}
 	switch publicErr.Code {

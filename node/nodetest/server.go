@@ -116,7 +116,7 @@ func New(t T, o Options) *Server {
 		Policies:   append([]session.Policy{contract.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
 		PasswordRules: o.PasswordRules, SetupPage: SetupPage,
 		Hasher: hasher, Authenticators: o.Authenticators, Throttle: auth.DefaultLoginThrottle(),
-		History:   o.History,
+		History: o.History, ReportFailures: o.AuditFile != "",
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,
 	})
 	s.Sealing = ring

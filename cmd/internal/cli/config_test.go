@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
 // The warning covers every kind of file with a secret, but only if it is world-readable.
@@ -73,5 +76,27 @@ func TestConfigCheck_PassphraseHint(t *testing.T) {
 			t.Errorf("exit code %d, want 0 and a hint: %v\n%s", code, want, stderr)
 		}
 		x.environ = append(x.environ, "HYDRASTORE_ENCRYPTION_PASSPHRASE=a long enough passphrase")
+	}
+}
+
+func TestConfigCheck_ProbesProviders(t *testing.T) {
+	t.Parallel()
+	provider, secretFile := idptest.Start(t), filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secretFile, []byte(idptest.ClientSecret), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	x := newTerminal(t)
+	x.environ = append(x.environ, "HYDRASTORE_OIDC_TIMEOUT=10s", "HYDRASTORE_OIDC_ISSUERS=[{issuer: '"+provider.URL+
+		"', client_id: hydrastore, name: corp, allow_all_users: true, client_secret_file: "+secretFile+"}]")
+	if _, stderr, code := x.run("config check --probe"); code != 0 || !strings.Contains(stderr, "see end_session") {
+		t.Errorf("got the exit code %d, want 0 and a warning:\n%s", code, stderr)
+	}
+	provider.Change(func(b *idptest.Behaviour) { b.Secret = "another" })
+	_, stderr, code := x.run("config check --probe")
+	if code != cli.ExitUsage || !strings.Contains(stderr, "rejects the client") {
+		t.Errorf("got the exit code %d, want %d and an error:\n%s", code, cli.ExitUsage, stderr)
+	}
+	if _, stderr, code := x.run("config check"); code != 0 {
+		t.Errorf("without --probe: got the exit code %d:\n%s", code, stderr)
 	}
 }

@@ -60,7 +60,18 @@ func parseIssuer(raw any) (i idp.Issuer, _ error) {
 		"realm": stringParser().bindTo(&i.Realm),
 	}
 	login := idp.DefaultLoginConfig()
+	presetField := enumParser(idp.PresetNames()...).bindFunc(func(name string) (err error) {
+		login, err = idp.PresetLoginConfig(name)
+		i.Login = &login
+		return err
+	})
+	if name, found := values["preset"]; found { // first, because the other fields override it
+		if _, err := presetField.set(name); err != nil {
+			return i, fmt.Errorf("preset: %w", err)
+		}
+	}
 	loginFields := oidcLoginFields(&login)
+	loginFields["preset"] = stringParser().bindTo(&login.Preset)
 	maps.Copy(fields, loginFields)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if _, isLoginField := loginFields[name]; isLoginField {
@@ -75,25 +86,91 @@ func parseIssuer(raw any) (i idp.Issuer, _ error) {
 
 // oidcLoginFields returns the fields of an issuer that configure logins through it.
 func oidcLoginFields(c *idp.LoginConfig) map[string]settingBinding {
-	pairs := groupMappingParser("ROLE", func(group, role string) [2]string { return [2]string{group, role} })
 	return map[string]settingBinding{
-		"name": stringParser().bindTo(&c.Name), "title": stringParser().bindTo(&c.Title),
-		"bare_names": boolParser().bindTo(&c.BareNames),
-		"scopes":     stringListParser().bindTo(&c.Scopes), "allowed_groups": stringListParser().bindTo(&c.AllowedGroups),
-		"user_claim": stringParser().bindTo(&c.UserClaim), "groups_claim": stringParser().bindTo(&c.GroupsClaim),
-		"policy": stringParser().withValidation(contract.ValidatePolicyName).bindTo(&c.Policy),
-		"client_secret_file": bindFileContent(maxPasswordFile, func(content string) error {
-			c.ClientSecret = func() string { return strings.TrimSpace(content) }
-			return nil
-		}),
-		"group_roles": pairs.bindFunc(func(all [][2]string) error {
-			c.GroupRoles = map[string][]session.Role{}
-			for _, pair := range all {
-				c.GroupRoles[pair[0]] = append(c.GroupRoles[pair[0]], session.Role(pair[1]))
-			}
-			return nil
-		}),
+		"name":                         stringParser().bindTo(&c.Name),
+		"title":                        stringParser().bindTo(&c.Title),
+		"bare_names":                   boolParser().bindTo(&c.BareNames),
+		"policy":                       stringParser().withValidation(contract.ValidatePolicyName).bindTo(&c.Policy),
+		"client_secret_file":           bindClientSecret(func(secret func() string) { c.ClientSecret = secret }),
+		"previous_client_secret_files": bindPreviousClientSecrets(c),
+
+		"allow_all_users": boolParser().bindTo(&c.AllowAllUsers),
+		"allowed_groups":  stringListParser().bindTo(&c.AllowedGroups),
+		"allowed_domains": stringListParser().bindTo(&c.AllowedDomains),
+		"allowed_users":   stringListParser().bindTo(&c.AllowedUsers),
+		"site_groups":     stringListParser().bindTo(&c.SiteGroups),
+		"group_roles":     bindRoleMapping(&c.GroupRoles),
+		"user_roles":      bindRoleMapping(&c.UserRoles),
+
+		"scopes":                   stringListParser().bindTo(&c.Scopes),
+		"authorization_parameters": bindParameters(&c.AuthorizationParameters),
+		"reauthentication_prompt":  stringParser().bindTo(&c.ReauthenticationPrompt),
+		"user_claim":               stringParser().bindTo(&c.UserClaim),
+		"groups_claim":             stringParser().bindTo(&c.GroupsClaim),
+		"domain_claim":             stringParser().bindTo(&c.DomainClaim),
+		"email_verified_claim":     stringParser().bindTo(&c.EmailVerifiedClaim),
+		"trust_email":              boolParser().bindTo(&c.TrustEmail),
+		"auth_time":                enumParser(idp.AuthTimeClaim, idp.AuthTimeCallback).bindTo(&c.AuthTime),
+		"second_factor_amr":        stringListParser().bindTo(&c.SecondFactorAMR),
+		"refresh_token_per_user":   boolParser().bindTo(&c.RefreshTokenPerUser),
+		"end_session":              boolParser().bindTo(&c.EndSession),
+		"revoke_token":             boolParser().bindTo(&c.RevokeToken),
 	}
+}
+
+func bindClientSecret(store func(secret func() string)) settingBinding {
+	return bindFileContent(maxPasswordFile, func(content string) error {
+		store(func() string { return strings.TrimSpace(content) })
+		return nil
+	})
+}
+
+func bindPreviousClientSecrets(c *idp.LoginConfig) settingBinding {
+	file := bindClientSecret(func(secret func() string) {
+		c.PreviousClientSecrets = append(c.PreviousClientSecrets, secret)
+	})
+	return stringListParser().bindFunc(func(paths []string) error {
+		for _, path := range paths {
+			if _, err := file.set(path); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// bindRoleMapping binds a list of NAME=ROLE.
+func bindRoleMapping(target *map[string][]session.Role) settingBinding {
+	pairs := groupMappingParser("ROLE", func(name, role string) [2]string { return [2]string{name, role} })
+	return pairs.bindFunc(func(all [][2]string) error {
+		roles := map[string][]session.Role{}
+		for _, pair := range all {
+			roles[pair[0]] = append(roles[pair[0]], session.Role(pair[1]))
+		}
+		*target = roles
+		return nil
+	})
+}
+
+// bindParameters binds a section of strings. They are added to those in target, and an empty one removes its name.
+func bindParameters(target *map[string]string) settingBinding {
+	return valueParser[map[string]string]{"section", func(raw any) (map[string]string, error) {
+		values, ok := asStringMap(raw)
+		if !ok {
+			return nil, valueError{"a section of names and values is needed here,", raw}
+		}
+		parameters := map[string]string{}
+		maps.Copy(parameters, *target)
+		for name, value := range values {
+			text, err := stringParser().parse(value)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			parameters[name] = text
+		}
+		maps.DeleteFunc(parameters, func(_, value string) bool { return value == "" })
+		return parameters, nil
+	}}.bindTo(target)
 }
 
 func (l *loader) oidcSettings() []Setting {
@@ -107,7 +184,10 @@ func (l *loader) oidcSettings() []Setting {
 			Help: "PEM certificates of the CAs that sign the providers' certificates. Default: the system's CAs."},
 		{Key: "oidc.timeout", Default: "3s", requires: "oidc.issuers",
 			value: durationRangeParser(100*time.Millisecond, 10*time.Second).bindTo(&c.Timeout),
-			Help:  "Time that one request to a provider may take."},
+			Help:  "Time that one request to a provider may take while a user waits."},
+		{Key: "oidc.refresh_timeout", Default: "1m", requires: "oidc.issuers",
+			value: durationRangeParser(time.Second, 5*time.Minute).bindTo(&c.RefreshTimeout),
+			Help:  "Time that one request of a revalidation may take. A timeout can lose the session's refresh token."},
 		{Key: "oidc.revalidation_interval", Default: "5m", requires: "oidc.issuers",
 			value: durationRangeParser(time.Second, 24*time.Hour).bindTo(&c.RevalidationInterval),
 			Help:  "How often a provider is asked to [confirm](openid-connect.md#revalidation) each of its sessions."},

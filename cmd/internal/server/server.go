@@ -146,7 +146,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.unwatch = cancel
 	s.revalidated = make(chan struct{})
-	o.Config.OIDC.Logger = s.log
+	o.Config.OIDC.Logger, o.Config.OIDC.ReportRejection = s.log, s.node.ReportRejectedLogin
 	if s.providers, err = idp.New(watching, o.Config.OIDC); err != nil {
 		return nil, err
 	}
@@ -264,6 +264,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		case <-s.revalidated: // the last batch has stored its refresh tokens
 		case <-ctx.Done():
 		}
+		s.providers.Close()
 		s.stopped = errors.Join(err, s.node.Shutdown(ctx))
 		s.serving.Wait()
 	})

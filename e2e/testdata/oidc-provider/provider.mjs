@@ -14,7 +14,7 @@ const groups = new Map();
 const provider = new Provider(issuer, {
   clients: [{ grant_types: ['authorization_code', 'refresh_token'], ...JSON.parse(client) }],
   claims: { profile: ['preferred_username', 'groups'], email: ['email', 'email_verified'] },
-  features: { backchannelLogout: { enabled: true } },
+  features: { backchannelLogout: { enabled: true }, revocation: { enabled: true } },
   pkce: { required: () => true },
   issueRefreshToken: () => true,
   rotateRefreshToken: true,

@@ -1,0 +1,108 @@
+package idp
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
+)
+
+// Logout describes the logout of a browser whose session has ended.
+type Logout struct {
+	Session *contract.ProviderSession // nil = the session is not from a provider
+	// RedirectURI is where the provider sends the browser afterwards, with the parameter state if State is not "". It
+	// must be registered there.
+	RedirectURI, State string
+}
+
+// LogOut passes a logout on to the session's provider, as far as its Dialect says. It returns the provider's URL that
+// the browser must open; "" = none. The error means that the user may still be logged in at the provider. The log has
+// its cause.
+func LogOut(ctx context.Context, clients []*Client, l Logout) (location string, err error) {
+	if l.Session == nil {
+		return "", nil
+	}
+	c, tokens := clientOf(clients, *l.Session)
+	if c == nil || (!c.login.EndSession && !c.login.RevokeToken) {
+		return "", nil
+	}
+	metadata, err := c.provider.cachedMetadata()
+	if err == nil && c.login.RevokeToken && tokens.RefreshToken != "" {
+		if err := c.revoke(ctx, metadata, tokens.RefreshToken); err != nil {
+			c.provider.warn("cannot revoke the refresh token of a user who logged out; the token is deleted", err)
+		}
+	}
+	if !c.login.EndSession {
+		return "", nil
+	}
+	if err == nil {
+		location, err = c.endSessionURL(metadata, tokens.IDToken, l)
+	}
+	if err != nil {
+		c.provider.warn("cannot log a user out at the identity provider", err)
+	}
+	return location, err
+}
+
+// endSessionURL returns a request of OpenID Connect RP-Initiated Logout 1.0.
+func (c *Client) endSessionURL(metadata *oidc.Provider, idToken string, l Logout) (string, error) {
+	to, err := endpointOf(metadata, "end_session_endpoint")
+	if err != nil {
+		return "", err
+	}
+	query := to.Query()
+	query.Set("client_id", c.id)
+	query.Set("post_logout_redirect_uri", l.RedirectURI)
+	if idToken != "" {
+		query.Set("id_token_hint", idToken)
+	}
+	if l.State != "" && len(l.State) <= MaxReturnBytes {
+		query.Set("state", l.State)
+	}
+	to.RawQuery = query.Encode()
+	return to.String(), nil
+}
+
+// revoke revokes a refresh token (RFC 7009).
+func (c *Client) revoke(ctx context.Context, metadata *oidc.Provider, token string) error {
+	endpoint, err := endpointOf(metadata, "revocation_endpoint")
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
+	defer cancel()
+	form := url.Values{"token": {token}, "token_type_hint": {"refresh_token"}}
+	inForm := authStyleOf(metadata) == oauth2.AuthStyleInParams
+	if inForm {
+		form.Set("client_id", c.id)
+		form.Set("client_secret", c.login.ClientSecret())
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint.String(), strings.NewReader(form.Encode()))
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if !inForm {
+		r.SetBasicAuth(url.QueryEscape(c.id), url.QueryEscape(c.login.ClientSecret()))
+	}
+	response := c.provider.transport.fetch(r)
+	if response.err == nil && response.status >= http.StatusMultipleChoices {
+		return fmt.Errorf("the revocation endpoint returned status %d", response.status)
+	}
+	return response.err
+}
+
+// endpointOf returns an optional endpoint of the discovery document.
+func endpointOf(metadata *oidc.Provider, name string) (*url.URL, error) {
+	endpoint, err := url.Parse(documentOf(metadata).text(name))
+	if err != nil || !isHTTPSOrLoopback(endpoint) {
+		return nil, fmt.Errorf("the discovery document has no %s with https://", name)
+	}
+	return endpoint, nil
+}

@@ -1,0 +1,115 @@
+package idp_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func TestLogin_AdmitsOnlyListedUsers(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		claims   map[string]any
+		admitted bool
+	}{
+		"unlisted":          {nil, false},
+		"group":             {map[string]any{"groups": "staff"}, true},
+		"user":              {map[string]any{"preferred_username": "Kim"}, true},
+		"look-alike user":   {map[string]any{"preferred_username": "\u212aim"}, false},
+		"domain":            {map[string]any{"email": "ann@Corp.example"}, true},
+		"subdomain":         {map[string]any{"email": "ann@x.corp.example"}, false},
+		"domain as name":    {map[string]any{"email": `"ann@corp.example"@example.org`}, false},
+		"unverified domain": {map[string]any{"email": "ann@corp.example", "email_verified": false}, false},
+		"role only":         {map[string]any{"groups": "operators"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newFixture(t, func(c *idp.LoginConfig) {
+				c.AllowedGroups, c.AllowedDomains, c.AllowedUsers = []string{"staff"}, []string{"corp.example"}, []string{"kim"}
+			}).browser()
+			for name, value := range c.claims {
+				b.setClaim(name, value)
+			}
+			if c.admitted {
+				b.logIn()
+				return
+			}
+			b.want(b.tryLogIn(sitePath), http.StatusForbidden, "in none of allowed_groups")
+			b.wantEvent("login_failed", "in none of allowed_groups")
+			text, err := os.ReadFile(b.auditFile)
+			if err != nil || !strings.Contains(string(text), `"method":"oidc","subject":"s-1","reason":"not_allowed"`) {
+				t.Errorf("got the audit log %s, %v", text, err)
+			}
+		})
+	}
+}
+
+func TestLogin_GivesRolesByUser(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *idp.LoginConfig) { c.UserRoles = map[string][]session.Role{"ann": {session.RoleAdmin}} })
+	f.want(f.browser().logIn().check("role=admin"), http.StatusNoContent, "")
+	f.setClaim("sub", "s-2")
+	f.setClaim("preferred_username", "bob")
+	f.want(f.browser().logIn().check("role=admin"), http.StatusForbidden, "")
+}
+
+func TestLogin_PassesOnOnlyReliableEmail(t *testing.T) {
+	t.Parallel()
+	noFlag := map[string]any{"email_verified": nil}
+	otherAddress := map[string]any{"email_verified": nil, "email": "b@x.org"}
+	for name, c := range map[string]struct {
+		idToken, userInfo map[string]any
+		trust             bool
+		want              string
+	}{
+		"flag only in the ID token":   {nil, noFlag, false, "ann@example.org"},
+		"flag for another address":    {nil, otherAddress, false, ""},
+		"no flag":                     {noFlag, noFlag, false, ""},
+		"no flag, trusted":            {noFlag, noFlag, true, "ann@example.org"},
+		"unverified although trusted": {nil, map[string]any{"email_verified": false}, true, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, func(login *idp.LoginConfig) { login.TrustEmail = c.trust })
+			f.provider.Change(func(b *idptest.Behaviour) { b.IDTokenClaims, b.UserInfoClaims = c.idToken, c.userInfo })
+			f.browser().logIn().wantHeaders("corp.ann", "finance", c.want)
+		})
+	}
+}
+
+// objectIDs returns n groups of 36 bytes.
+func objectIDs(n int) (groups []string) {
+	for i := range n {
+		groups = append(groups, fmt.Sprintf("00000000-0000-0000-0000-%012d", i))
+	}
+	return groups
+}
+
+func TestLogin_FiltersGroupsBeforeLimit(t *testing.T) {
+	t.Parallel()
+	groups := objectIDs(200)
+	b := newFixture(t, func(c *idp.LoginConfig) { c.AllowedGroups = groups[199:] }).browser()
+	b.setClaim("groups", groups)
+	b.logIn().wantHeaders("corp.ann", groups[199], "ann@example.org")
+	b.restart(func(c *idp.LoginConfig) { c.SiteGroups = []string{groups[7], "other"} })
+	b.logIn().wantHeaders("corp.ann", groups[7], "ann@example.org")
+	b.restart(func(c *idp.LoginConfig) { c.SiteGroups = groups })
+	b.want(b.tryLogIn(sitePath), http.StatusForbidden, "too many of the site_groups")
+}
+
+func TestLogin_RecordsSecondFactorOfProvider(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	b.setClaim("amr", []string{"otp"})
+	if got := b.logIn().check("second_factor=true").Code; got == http.StatusNoContent {
+		t.Error("a one-time password alone counts as a second factor")
+	}
+	b.setClaim("amr", []string{"pwd", "mfa"})
+	b.want(b.logIn().check("second_factor=true"), http.StatusNoContent, "")
+}

@@ -1,0 +1,34 @@
+//go:build integration
+
+package idp_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/api/idp/idptest"
+)
+
+// With the default refresh timeout. The provider has replaced each refresh token 10 seconds before it responds.
+func TestRevalidation_SlowProviderLosesNoSession(t *testing.T) {
+	t.Parallel()
+	const sessions, delay = 50, 10 * time.Second
+	f := newFixture(t)
+	for range sessions {
+		f.browser().logIn()
+	}
+	f.config.Timeout = delay - time.Second // of logins, and must not apply
+	f.restart(func(*idp.LoginConfig) {})
+	f.provider.Change(func(b *idptest.Behaviour) { b.AfterRefresh = func() { time.Sleep(delay) } })
+	f.revalidateAfter(interval)
+	f.wantSessions(sessions)
+
+	f.provider.Change(func(b *idptest.Behaviour) { b.AfterRefresh = nil })
+	f.revalidateAfter(interval) // fails for each token that was lost
+	f.wantSessions(sessions)
+	f.wantUnconfirmed(0)
+	if got := f.provider.Refreshes(); got != 2*sessions {
+		t.Errorf("got %d refreshes, want %d", got, 2*sessions)
+	}
+}
