@@ -33,7 +33,7 @@ func startBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) *browser {
 		chromedp.ExecPath(testutil.RequireProgram(t, "chromium")), chromedp.NoSandbox, // required for root in a container
 		chromedp.UserAgent("Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 "+
 			"Safari/537.36")) // appears on the pages and in screenshots
-	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
+	ctx, stop := context.WithTimeout(t.Context(), 5*waitTimeout) // for all steps of the test together
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewExecAllocator(ctx, append(options, more...)...)
 	t.Cleanup(stop)

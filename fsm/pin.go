@@ -95,7 +95,10 @@ func (s *state) pinGrowthBytes(c *fsmpb.CreateSession, l *loginRequest) int {
 
 // createPinnedAccount creates the account of a user that checkPin has accepted.
 func (s *state) createPinnedAccount(slot userSlot, p session.Pin) {
-	s.users.setPreferences(s.users.mutable(slot), nil) // of an earlier user with this name
+	// These may be left from an earlier user with this name.
+	s.users.setPreferences(s.users.mutable(slot), nil)
+	s.setupLinks.Delete(string(s.users.name(slot)))
+
 	s.changeUser(slot, userChange{}, nil)
 	s.users.setPin(slot, p)
 	s.events.addUserEvent(nil, s.copyAccountForEvent(slot), s.users.at(slot).version)

@@ -75,3 +75,15 @@ func TestPin_OutlivesSessionsUntilUserIsDeleted(t *testing.T) {
 	l.must(subjectLogin(2, "ann", "s-2"))
 	l.must(subjectLogin(3, "anne", "s-1"))
 }
+
+func TestPin_WithdrawsSetupLinkOfFormerUser(t *testing.T) {
+	t.Parallel()
+	l, token := newLog(t, fsm.Options{}), bytesOf(keyOf(9))
+	l.must(putUser(account("ann", "")))
+	l.must(issueSetupLink(&fsmpb.IssueSetupLink{User: "ann", TokenHash: token, Password: true, Caller: system()}))
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
+	l.must(subjectLogin(1, "ann", "s-1"))
+	if steps := l.m.SetupSteps("ann", token, l.clock); steps.Password {
+		t.Error("the link can give the provider's user a password")
+	}
+}

@@ -42,6 +42,10 @@ func TestLoad_OIDCLogin(t *testing.T) {
 	if want := "Google email claim map[access_type:offline hd:example.org] secret\n"; got != want {
 		t.Errorf("with a preset: got %q, want %q", got, want)
 	}
+	_, err = load(t, directories, issuers(corp+bare), nil)
+	if err == nil || !strings.Contains(err.Error(), "bare_names") {
+		t.Errorf("bare names beside a directory: got %v", err)
+	}
 	other := strings.Replace(corp, "corp", "b", 1)
 	for want, environ := range map[string][]string{
 		"name: logins need":            issuers("client_secret_file: " + file),
@@ -58,6 +62,7 @@ func TestLoad_OIDCLogin(t *testing.T) {
 		"preset: use":                  issuers(corp + ", preset: github"),
 		"on all devices":               issuers(corp + ", preset: dex, revoke_token: true"),
 		`"boss" is not a role`:         issuers(corp + ", user_roles: [ann=boss]"),
+		"no provider in oidc.issuers":  append(issuers(corp), "HYDRASTORE_API_PAGES_LOGIN_PROVIDER=b"),
 		"at least four times":          append(issuers(corp), "HYDRASTORE_OIDC_MAX_OUTAGE=19m"),
 	} {
 		if _, err := load(t, "", environ, nil); err == nil || !strings.Contains(err.Error(), want) {
