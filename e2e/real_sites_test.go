@@ -118,8 +118,11 @@ func newSiteBrowser(t *testing.T, p *idptest.Provider) *siteClient {
 		if len(via) > 10 {
 			return http.ErrUseLastResponse
 		}
-		if strings.HasPrefix(r.URL.String(), p.URL) {
+		switch to := r.URL.String(); {
+		case strings.HasPrefix(to, p.URL+"/authorize"):
 			r.URL, err = url.Parse(p.Authorize(r.URL.Query()))
+		case strings.HasPrefix(to, p.URL+"/logout"):
+			r.URL, err = url.Parse(r.URL.Query().Get("post_logout_redirect_uri"))
 		}
 		return err
 	}
