@@ -336,8 +336,7 @@ paths:
         "400": {description: The proxy's configuration uses an invalid parameter.}
         "401":
           description: |
-            The user is not logged in, the authentication is older than `max_auth_age`, or the groups from a directory
-            have expired.
+            The user is not logged in, the authentication is older than `max_auth_age`, or a site key is suspended.
           headers:
             WWW-Authenticate: {description: "`Basic` for a program that can use a site key, or `Bearer`.", schema: {type: string}}
             Location: {description: "The login page, if `redirect=true` would redirect to it.", schema: {type: string}}
@@ -2240,7 +2239,7 @@ components:
         roles:
           type: array
           items: {$ref: "#/components/schemas/Role"}
-          description: "The roles of the delegate, which the parent's must include. Default: the parent's."
+          description: "The roles of the delegate, which the parent's must include. Omitted: the parent's. Empty: `user`."
     Event:
       type: object
       description: The data of an event of `GET /v1/events`. Members that do not apply are omitted.
@@ -2370,7 +2369,7 @@ components:
             display_name: {type: string, description: The user's full name according to an identity provider.}
             groups_expired:
               type: boolean
-              description: The groups from a directory have expired. `groups` is omitted until the user reauthenticates.
+              description: The site key is suspended. `groups` is omitted until its user logs in again.
             rotate:
               type: boolean
               description: |

@@ -44,6 +44,9 @@ func (c *Client) Reauthenticate(
 func (c *Client) Delegate(
 	ctx context.Context, d session.DelegationRequest, options ...Option,
 ) (session.IssuedSession, error) {
+	if d.Roles != nil && len(d.Roles) == 0 { // the request would omit the list, and so ask for all roles
+		d.Roles = []session.Role{session.RoleUser}
+	}
 	return c.fetchIssuedSession(ctx,
 		c.newRequest(http.MethodPost, "/v1/session/delegate", options).withJSONBody(apiv1.FromDelegationRequest(d)))
 }
@@ -137,6 +140,9 @@ func (c *Client) RevokeAllSessions(ctx context.Context, options ...Option) (sess
 func (c *Client) RevokeUserSessions(
 	ctx context.Context, user string, which session.UserSessionFilter, options ...Option,
 ) (session.RevokeResult, error) {
+	if which.Numbers != nil {
+		return session.RevokeResult{}, session.Invalid("numbers", "the REST API revokes single sessions only by ID")
+	}
 	r := c.newRequest(http.MethodDelete, userPath(user)+"/sessions", options)
 	r.setQueryFlag("permanent", which.Permanent)
 	if which.ExceptCurrent {

@@ -3,7 +3,10 @@
 package e2e_test
 
 import (
+	"maps"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,6 +46,33 @@ func withLDAP(s *slapdtest.Server) func(int, fields) {
 	}
 }
 
+func TestLDAP_Recheck(t *testing.T) {
+	t.Parallel()
+	s, passwordFile := startSlapd(t), filepath.Join(t.TempDir(), "search.password")
+	if err := os.WriteFile(passwordFile, []byte(slapdtest.SearchPassword+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := startCluster(t, 3, func(i int, settings fields) {
+		withLDAP(s)(i, settings)
+		maps.Copy(settings["authenticator"].(fields)["openldap"].(fields),
+			fields{"search_dn": slapdtest.SearchDN, "search_password_file": passwordFile, "recheck_interval": "1s"})
+		settings["policies"] = fields{"night": fields{}, "day": fields{}}
+	})
+	c.admin()
+	ada := c.must(0, http.StatusCreated, logIn("ada", "ada"+slapdtest.Password)).body.Key
+	bob := c.must(1, http.StatusCreated, logIn("bob", "bob"+slapdtest.Password)).body.Key
+	if err := s.DeleteUser("ada"); err != nil {
+		t.Fatal(err)
+	}
+	conn := newHTTPConn(c.nodes[2].api)
+	defer conn.close()
+	testutil.Eventually(t, "the end of the deleted user's session", func() error {
+		_, err := conn.expect(http.StatusUnauthorized, check(ada))
+		return err
+	})
+	c.must(2, http.StatusOK, check(bob))
+}
+
 // Covers right and wrong passwords, group changes, and a slow or dead LDAP server. Local users are unaffected.
 func TestLDAP_Login(t *testing.T) {
 	t.Parallel()
@@ -73,7 +103,7 @@ func TestLDAP_Login(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.must(2, http.StatusUnauthorized, ada)
-	c.must(0, http.StatusOK, check(issued.Key)) // groups are evaluated at login
+	c.must(0, http.StatusOK, check(issued.Key)) // without a search account, groups are evaluated at login
 
 	bob := logIn("bob", "bob"+slapdtest.Password)
 	if err := testutil.Pause(s.Process()); err != nil {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -120,26 +121,30 @@ func (s *state) errNameInUse(name string) *session.Error {
 
 // hasActiveSession reports whether a user has an active session. It returns false for slot 0.
 func (s *state) hasActiveSession(slot userSlot) bool {
-	return s.hasActiveSessionWith(slot, func(sessionSlot) bool { return true })
+	for range s.activeSessionsOf(slot) {
+		return true
+	}
+	return false
 }
 
-// hasActiveSessionWith is hasActiveSession for the sessions that match.
-func (s *state) hasActiveSessionWith(slot userSlot, matches func(sessionSlot) bool) bool {
-	if slot == 0 {
-		return false
-	}
-	for _, head := range s.users.links.At(slot).heads {
-		for at := head; at != 0; {
-			if matches(at) && s.isActive(at) {
-				return true
-			}
-			at = s.sessions.nextInRing(at, ofUser)
-			if at == head {
-				break
+// activeSessionsOf iterates over the active sessions of a user, who may be 0. The caller must not remove any meanwhile.
+func (s *state) activeSessionsOf(user userSlot) iter.Seq[sessionSlot] {
+	return func(yield func(sessionSlot) bool) {
+		if user == 0 {
+			return
+		}
+		for _, head := range s.users.links.At(user).heads {
+			for at := head; at != 0; {
+				if s.isActive(at) && !yield(at) {
+					return
+				}
+				at = s.sessions.nextInRing(at, ofUser)
+				if at == head {
+					break
+				}
 			}
 		}
 	}
-	return false
 }
 
 func (u *userChange) disables() bool { return u.disabled != nil && *u.disabled }

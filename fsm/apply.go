@@ -163,6 +163,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.patchAttributes(k.PatchAttributes, r)
 	case *fsmpb.Command_RevalidateSession:
 		return s.revalidateSession(k.RevalidateSession, r)
+	case *fsmpb.Command_RecheckUser:
+		return s.recheckUser(k.RecheckUser)
 	case *fsmpb.Command_AlterSession:
 		return s.alterSession(k.AlterSession, r)
 	case *fsmpb.Command_PatchPreferences:

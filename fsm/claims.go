@@ -13,12 +13,11 @@ import (
 
 // sessionClaims are what an external authenticator stated about a session's user. The zero value means none.
 type sessionClaims struct {
-	info     encodedUserInfo
-	expiryMS int64
-	// Of a session from an identity provider. The tokens are a blob of their own, so that checks do not copy them.
-	dueMS       int64
-	tokens      mem.Ref
-	unconfirmed bool
+	info        encodedUserInfo
+	expiryMS    int64
+	dueMS       int64   // of the next revalidation or recheck; 0 = there is none
+	unconfirmed bool    // the last one had no result
+	tokens      mem.Ref // of an identity provider; a blob of their own, so that checks do not copy them
 }
 
 // claimsMark separates a label, which has no control characters, from the claims that follow it.
@@ -47,9 +46,18 @@ func decodeClaims(b []byte) sessionClaims {
 // storedClaimsExpiryMS reads the expiry from a blob that ends with encoded claims, without decoding the rest.
 func storedClaimsExpiryMS(b []byte) int64 { return int64(binary.LittleEndian.Uint64(b[len(b)-8:])) }
 
-// claimsExpiryMS returns when the claims of a session from an identity provider expire.
-func (ss *sessionTable) claimsExpiryMS(x optionalFields) int64 {
-	return storedClaimsExpiryMS(ss.arena.Get(x.relations))
+// claimTimes are the fields of sessionClaims that deadlines depend on. The zero value means that there are no claims.
+type claimTimes struct{ dueMS, expiryMS int64 }
+
+func (c sessionClaims) times() claimTimes { return claimTimes{dueMS: c.dueMS, expiryMS: c.expiryMS} }
+
+// storedClaimTimes reads the times from encoded relations without allocating.
+func storedClaimTimes(relations []byte) claimTimes {
+	if !hasStoredClaims(relations) {
+		return claimTimes{}
+	}
+	dueMS := int64(binary.LittleEndian.Uint64(relations[len(relations)-16:]))
+	return claimTimes{dueMS: dueMS, expiryMS: storedClaimsExpiryMS(relations)}
 }
 
 // parseClaims validates claims; m may be nil.
@@ -63,10 +71,13 @@ func parseClaims(m *fsmpb.Claims) (sessionClaims, *session.Error) {
 	}
 	info = info.withDisplayName(m.DisplayName)
 	isValidExpiry := m.ExpiryMs > 0 && m.ExpiryMs <= MaxClockMS
-	return sessionClaims{info: info, expiryMS: m.ExpiryMs}, check.That("claims", isValidExpiry, "have no valid expiry_ms")
+	return sessionClaims{info: info, expiryMS: m.ExpiryMs, dueMS: m.RecheckMs, unconfirmed: m.Unconfirmed}, cmp.Or(
+		check.That("claims", isValidExpiry, "have no valid expiry_ms"),
+		check.That("claims", m.RecheckMs >= 0 && m.RecheckMs <= MaxClockMS, "have no valid recheck_ms"),
+	)
 }
 
-// toProto is the inverse of parseClaims.
+// toProto is the inverse of parseClaims, without the state of rechecks.
 func (c sessionClaims) toProto() *fsmpb.Claims {
 	if c == (sessionClaims{}) {
 		return nil
@@ -81,6 +92,8 @@ func (ss *sessionTable) setClaims(slot sessionSlot, claims sessionClaims) {
 	if relations.claims == claims {
 		return
 	}
+	ss.unindexDirectoryClaims(slot, relations.claims)
+	ss.indexDirectoryClaims(slot, claims)
 	relations.claims = claims
 	rec := ss.mutable(slot)
 	x := ss.optionalFieldsOf(rec)

@@ -21,10 +21,10 @@ const (
 	CauseUnbound  // its policy has device_bound: require, and no device was bound to it in time
 	CauseQuota    // evicted at its user's memory quota
 
-	CauseRefused     // its identity provider refused to confirm it
+	CauseRefused     // its identity provider or directory refused to confirm it
 	CauseNotAllowed  // the configuration does not admit the current claims of its user
 	CauseRenamed     // its user has another name at the identity provider
-	CauseUnconfirmed // its claims expired while its identity provider gave no result
+	CauseUnconfirmed // its claims expired while its identity provider or directory gave no result
 )
 
 var causeNames = [...]string{
@@ -56,10 +56,17 @@ func (c SessionEndCause) String() string {
 // ReasonTTL is the Event.Reason of CauseIdle if the timeout was the TTL that an application gave its session key.
 const ReasonTTL = "ttl"
 
+// ReasonDirectory is the Event.Reason of CauseRefused, CauseNotAllowed and CauseUnconfirmed for a directory's session.
+const ReasonDirectory = "directory"
+
 // endReason returns the Event.Reason for the end of a session, or "".
 func endReason(r *sessionRec, cause SessionEndCause) string {
 	if cause == CauseIdle && r.flags&sessionInApplication != 0 && r.hasIdleOverride() {
 		return ReasonTTL
+	}
+	isAboutClaims := cause == CauseRefused || cause == CauseNotAllowed || cause == CauseUnconfirmed
+	if isAboutClaims && r.methods&methodDirectory != 0 {
+		return ReasonDirectory
 	}
 	return ""
 }

@@ -76,6 +76,7 @@ func malformedCommands() []malformedCommand {
 		{&fsmpb.PutSecondFactors{User: "bob", Factors: &fsmpb.SecondFactors{}, Caller: system()}, "reason"},
 		{&fsmpb.IssueSetupLink{User: "bob", Password: true, Caller: system()}, "token_hash"},
 		{&fsmpb.SetPasswordByLink{User: "bob", TokenHash: bytesOf(keyOf(1))}, "password_hash"},
+		{&fsmpb.RecheckUser{User: "bob"}, "outcome"},
 		{&fsmpb.LoginFailed{User: "bob"}, "reason"},
 		{&fsmpb.DeclareKeys{User: "bob", Caller: system()}, "role"},
 

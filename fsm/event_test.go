@@ -34,6 +34,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"put_second_factors":   {fsm.EventSecondFactorChanged},
 	"issue_setup_link":     {fsm.EventSetupLinkIssued},
 	"set_password_by_link": {fsm.EventUserChanged},
+	"recheck_user":         {fsm.EventSessionEnded},
 	"put_policy":           {fsm.EventPolicyCreated, fsm.EventPolicyChanged},
 	"delete_policy":        {fsm.EventPolicyDeleted},
 	"put_limits":           {fsm.EventLimitsChanged},

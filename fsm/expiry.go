@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -37,10 +38,14 @@ type sessionTimers struct {
 // sessionExpiries are the times at which each of a session's timers expires.
 type sessionExpiries struct {
 	idle, inactive, absolute int64
-	byClaims                 bool // absolute is the expiry of an identity provider's claims
+	byClaims                 bool // absolute is the expiry of the session's claims
+	// unconfirmed is the expiry of claims that rechecks renew, so it is not shown to clients; 0 = there are none.
+	unconfirmed int64
 }
 
-func (e sessionExpiries) earliest() int64 { return min(e.idle, e.inactive, e.absolute) }
+func (e sessionExpiries) earliest() int64 {
+	return min(e.idle, e.inactive, e.absolute, cmp.Or(e.unconfirmed, forever))
+}
 
 // cause returns the cause for the timer that expires first.
 func (e sessionExpiries) cause() SessionEndCause {
@@ -52,8 +57,10 @@ func (e sessionExpiries) cause() SessionEndCause {
 		return CauseAbsolute
 	case e.idle:
 		return CauseIdle
+	case e.inactive:
+		return CauseInactive
 	}
-	return CauseInactive
+	return CauseUnconfirmed
 }
 
 func (t *sessionTimers) expiriesOf(r *sessionRec) sessionExpiries {
@@ -74,15 +81,28 @@ func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExp
 	if r.flags == 0 {
 		return p.expiries(r, r.lastUseMS)
 	}
-	x, claimsExpiryMS := t.sessions.optionalFieldsOf(r), forever
-	if r.isFromProvider() {
-		claimsExpiryMS = t.sessions.claimsExpiryMS(x)
+	x, claims := t.sessions.optionalFieldsOf(r), claimTimes{}
+	if r.methods&(methodOIDC|methodDirectory) != 0 {
+		claims = storedClaimTimes(t.sessions.arena.Get(x.relations))
 	}
-	return p.sessionExpiries(r, x, claimsExpiryMS)
+	return p.sessionExpiries(r, x, claims)
 }
 
 // sessionExpiries returns the expiries of a session of this policy, which need not be stored.
-func (p *policy) sessionExpiries(r *sessionRec, x optionalFields, claimsExpiryMS int64) sessionExpiries {
+func (p *policy) sessionExpiries(r *sessionRec, x optionalFields, claims claimTimes) sessionExpiries {
+	e := p.timeoutExpiries(r, x)
+	switch {
+	case claims.expiryMS == 0 || r.isSiteKey():
+	case claims.dueMS != 0 && !r.isFromProvider():
+		e.unconfirmed = claims.expiryMS
+	case claims.expiryMS < e.absolute:
+		e.absolute, e.byClaims = claims.expiryMS, true
+	}
+	return e
+}
+
+// timeoutExpiries is sessionExpiries without the claims.
+func (p *policy) timeoutExpiries(r *sessionRec, x optionalFields) sessionExpiries {
 	if r.isPermanent() {
 		return sessionExpiries{idle: forever, inactive: forever, absolute: forever}
 	}
@@ -92,9 +112,6 @@ func (p *policy) sessionExpiries(r *sessionRec, x optionalFields, claimsExpiryMS
 	e := p.expiries(r, r.lastActivity(x))
 	if r.hasIdleOverride() {
 		e.idle = x.idleExpiry(r.lastUseMS)
-	}
-	if r.isFromProvider() && claimsExpiryMS < e.absolute {
-		e.absolute, e.byClaims = claimsExpiryMS, true
 	}
 	return e
 }

@@ -124,7 +124,7 @@ func (e *Export) Sessions() iter.Seq[ExportedSession] {
 				return
 			}
 			r := &n.rec
-			ends := b.policies.at(r.policy).sessionExpiries(r, n.optional, n.relations.claims.expiryMS)
+			ends := b.policies.at(r.policy).sessionExpiries(r, n.optional, n.relations.claims.times())
 			if r.isDelegated() {
 				ends.absolute = parentDeadlinesMS[n.relations.parent] // 0 if the parent has ended
 			}

@@ -58,7 +58,7 @@ func goldenMigration() []goldenStep {
 		LastActivityMs: start - 1000,
 		AuthMs:         start - 1000, Permanent: true, Node: "node-b", Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_DIRECTORY},
-		Claims:  &fsmpb.Claims{Email: "zoe@example.org", Groups: []string{"hr"}, ExpiryMs: start},
+		Claims:  &fsmpb.Claims{Email: "zoe@example.org", Groups: []string{"hr"}, ExpiryMs: start + 7_200_000},
 	}
 	ofShop := &fsmpb.StoredSession{
 		Id: bytesOf(idOf(5)), User: "members/42", Policy: "web", Number: 3,

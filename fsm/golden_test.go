@@ -133,7 +133,9 @@ func goldenSteps() []goldenStep {
 	external.Address, external.Reauthentication = goldenAddress(5), &fsmpb.Reauthentication{
 		External: true, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_ADMIN}},
 	}
-	external.Reauthentication.Claims = &fsmpb.Claims{Email: "xan@example.org", Groups: []string{"hr"}, ExpiryMs: start}
+	external.Reauthentication.Claims = &fsmpb.Claims{
+		Email: "xan@example.org", Groups: []string{"hr"}, ExpiryMs: start + 7_200_000,
+	}
 	withPassword.Address, withPassword.Reauthentication = goldenAddress(1), &fsmpb.Reauthentication{UserVersion: 11}
 	withPassword.Reauthentication.SecondFactor, password.SecondFactor = true, true
 	over := trustedLogin(30, "zoë")
@@ -258,8 +260,10 @@ func goldenSteps() []goldenStep {
 			KeyHash: bytesOf(keyOf(50)), Id: bytesOf(idOf(50)), User: "xan", Policy: "web", Address: goldenAddress(5),
 			External: &fsmpb.ExternalLogin{
 				GrantsPolicy: true,
-				Claims:       &fsmpb.Claims{Email: "x@example.org", Groups: []string{"finance", "ops"}, ExpiryMs: start},
-				Roles:        &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}},
+				Claims: &fsmpb.Claims{
+					Email: "x@example.org", Groups: []string{"finance", "ops"}, ExpiryMs: start + 7_200_000,
+				},
+				Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}},
 			}})},
 		{"rotate_session_external", rotate(external)},
 		{
@@ -405,6 +409,24 @@ func goldenSteps() []goldenStep {
 					SignCount: 3, BackupEligible: true,
 				}},
 			}})},
+		{"create_session_rechecked", create(&fsmpb.CreateSession{
+			KeyHash: bytesOf(keyOf(186)), Id: bytesOf(idOf(186)), User: "rechecked", External: &fsmpb.ExternalLogin{
+				Claims: &fsmpb.Claims{ExpiryMs: start + 7_200_000, RecheckMs: start + 300_000, Unconfirmed: true},
+			},
+		})},
+		{"recheck_user", &fsmpb.Command{Kind: &fsmpb.Command_RecheckUser{RecheckUser: &fsmpb.RecheckUser{
+			User: "rechecked", Outcome: fsmpb.RecheckUser_OUTCOME_CONFIRMED, StartedMs: start + 3_600_000,
+			NextMs: start + 3_900_000, Claims: &fsmpb.Claims{Groups: []string{"hr"}, ExpiryMs: start + 9_000_000},
+			Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}}, Policies: []string{"web"},
+		}}}},
+		{"create_session_refused", create(&fsmpb.CreateSession{
+			KeyHash: bytesOf(keyOf(187)), Id: bytesOf(idOf(187)), User: "refused", External: &fsmpb.ExternalLogin{
+				Claims: &fsmpb.Claims{ExpiryMs: start + 7_200_000, RecheckMs: start + 300_000},
+			},
+		})},
+		{"recheck_user_refused", &fsmpb.Command{Kind: &fsmpb.Command_RecheckUser{RecheckUser: &fsmpb.RecheckUser{
+			User: "refused", Outcome: fsmpb.RecheckUser_OUTCOME_REFUSED, StartedMs: start + 3_600_000, NextMs: 1,
+		}}}},
 		{"put_user_invited", putUser(account("invited", ""))},
 		{"issue_setup_link", issueSetupLink(&fsmpb.IssueSetupLink{
 			User: "invited", TokenHash: bytesOf(keyOf(4)), Password: true, SecondFactor: true, Caller: system(),

@@ -26,8 +26,15 @@ func (s *state) isPrivilegedUser(user userSlot) bool {
 	if isPrivileged(s.users.at(user).roles) {
 		return true
 	}
-	// Such an owner can have any number of sessions, and none has a role.
-	return !username.IsAnonymousOwner(string(s.users.name(user))) && s.hasActiveSessionWith(user, s.isPrivilegedSession)
+	if name := string(s.users.name(user)); username.IsAppUser(name) || username.IsAnonymousOwner(name) {
+		return false // there can be any number of sessions, and none has a role
+	}
+	for slot := range s.activeSessionsOf(user) {
+		if s.isPrivilegedSession(slot) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkMayActOnSession rejects a caller that is not entitled to a privileged session.

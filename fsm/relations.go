@@ -94,6 +94,12 @@ func decodeRelations(b []byte) (x sessionRelations) {
 	return x
 }
 
+// hasStoredClaims reports whether encoded relations end with claims.
+func hasStoredClaims(b []byte) bool {
+	const audienceAt = len(session.ID{}) + 2*len(contract.ProviderIdentityHash{})
+	return len(b) > 0 && bytes.Contains(b[audienceAt+1+int(b[audienceAt]):], []byte(claimsMark))
+}
+
 func (ss *sessionTable) relationsOf(r *sessionRec) sessionRelations {
 	if r.flags&sessionHasRelations == 0 {
 		return sessionRelations{}
@@ -114,6 +120,7 @@ func (ss *sessionTable) indexRelations(slot sessionSlot) {
 	}
 	ss.indexSiteKey(slot)
 	ss.scheduleRevalidation(slot, x.claims)
+	ss.indexDirectoryClaims(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {
 			ss.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.seq})
@@ -142,6 +149,7 @@ func (s *state) unindexRelations(slot sessionSlot) {
 	x := s.sessions.relationsOf(rec)
 	s.sessions.unindexSiteKey(slot)
 	s.sessions.releaseProviderSession(slot, x.claims)
+	s.sessions.unindexDirectoryClaims(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {
 			s.sessions.identities.Delete(providerIdentityIndexEntry{hash, rec.seq})

@@ -30,6 +30,9 @@ func checkProviderSession(m *fsmpb.ProviderSession) *session.Error {
 
 // withProviderSession stores the tokens, and returns claims that refer to them. m may be nil.
 func (ss *sessionTable) withProviderSession(c sessionClaims, m *fsmpb.ProviderSession) sessionClaims {
+	if m == nil {
+		return c
+	}
 	c.dueMS, c.tokens = m.GetDueMs(), ss.arena.Put(m.GetTokens())
 	c.unconfirmed = m.GetUnconfirmed()
 	return c
@@ -58,7 +61,7 @@ func (ss *sessionTable) releaseProviderSession(slot sessionSlot, c sessionClaims
 	}
 }
 
-// removeSessionsWithExpiredClaims removes some of the sessions from identity providers whose claims have expired.
+// removeSessionsWithExpiredClaims removes some of the sessions whose claims have expired.
 func (s *state) removeSessionsWithExpiredClaims() {
 	for before := s.sessions.n; before-s.sessions.n < MaxIdentityRevocations; {
 		first, ok := s.sessions.claimExpiries.Min()

@@ -91,14 +91,14 @@ type sessionTable struct {
 	siteKeys   map[userSlot][]sessionSlot    // in creation order
 	identities *btree.BTreeG[providerIdentityIndexEntry]
 	graces     *btree.BTreeG[sessionDueTime]
-	// the sessions from identity providers, by their next revalidation and by the expiry of their claims
-	revalidations, claimExpiries *btree.BTreeG[sessionDueTime]
-	unconfirmed                  int // of these, the sessions whose last revalidation had no result
-	lastSeq                      uint64
-	n                            int
-	live                         int // neither permanent nor revoked
-	revoked                      int // covered by a bulk revocation, not permanent
-	permanentRevoked             int // covered by a bulk revocation, permanent
+	// the sessions of identity providers and directories, by their next revalidation or recheck, and by their expiry
+	revalidations, rechecks, claimExpiries *btree.BTreeG[sessionDueTime]
+	unconfirmed                            int // of these, the sessions whose last attempt had no result
+	lastSeq                                uint64
+	n                                      int
+	live                                   int // neither permanent nor revoked
+	revoked                                int // covered by a bulk revocation, not permanent
+	permanentRevoked                       int // covered by a bulk revocation, permanent
 }
 
 // clear discards all sessions. Sequence numbers continue.
@@ -106,6 +106,7 @@ func (ss *sessionTable) clear() {
 	*ss = sessionTable{
 		env: ss.env, arena: ss.arena, lastSeq: ss.lastSeq, identities: newProviderIdentityIndex(),
 		graces: newDueTimeQueue(), revalidations: newDueTimeQueue(), claimExpiries: newDueTimeQueue(),
+		rechecks: newDueTimeQueue(),
 	}
 }
 

@@ -36,6 +36,9 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 			Tokens: e.blob(claims.tokens), DueMs: claims.dueMS, Unconfirmed: claims.unconfirmed,
 		}
 	}
+	if m.Claims != nil && !r.isFromProvider() {
+		m.Claims.RecheckMs, m.Claims.Unconfirmed = relations.claims.dueMS, relations.claims.unconfirmed
+	}
 	if r.hasIdleOverride() {
 		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS
 	}

@@ -39,7 +39,7 @@ func (s *state) createSiteKey(c *fsmpb.CreateSiteKey, r *fsmpb.Result) *session.
 	creator := *s.sessions.at(s.callerSession.slot)
 	relations := sessionRelations{audience: session.SiteKeyAudience(c.Site), label: c.Label}
 	if creator.methods&(methodDirectory|methodOIDC) != 0 {
-		relations.claims = s.confirmedKeyClaims(s.sessions.relationsOf(&creator).claims)
+		relations.claims = s.confirmedKeyClaims(creator.user, s.sessions.relationsOf(&creator).claims)
 	}
 	encoded := relations.encode()
 	if err := cmp.Or(s.checkSiteKeyCreator(&creator),
@@ -92,14 +92,18 @@ func (s *state) checkSiteKeyCreator(r *sessionRec) *session.Error {
 }
 
 // confirmedKeyClaims returns the claims of a key whose user has just been confirmed with these claims.
-func (s *state) confirmedKeyClaims(of sessionClaims) sessionClaims {
-	return sessionClaims{info: of.info, expiryMS: min(s.ClockMS+contract.SiteKeyGrace.Milliseconds(), MaxClockMS)}
+func (s *state) confirmedKeyClaims(user userSlot, of sessionClaims) sessionClaims {
+	c := sessionClaims{info: of.info, expiryMS: min(s.ClockMS+contract.SiteKeyGrace.Milliseconds(), MaxClockMS)}
+	if !s.users.hasPin(user) { // a directory can be asked about a user who has no other session
+		c.dueMS = of.dueMS
+	}
+	return c
 }
 
 // confirmSiteKeys renews the keys of a user whom a directory or an identity provider has just confirmed.
 func (s *state) confirmSiteKeys(user userSlot, claims sessionClaims) {
 	for _, slot := range s.sessions.siteKeys[user] {
-		s.sessions.setClaims(slot, s.confirmedKeyClaims(claims))
+		s.sessions.setClaims(slot, s.confirmedKeyClaims(user, claims))
 	}
 }
 

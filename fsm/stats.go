@@ -16,7 +16,7 @@ type Stats struct {
 	PendingPurges       int // users whose revoked sessions await removal
 	RetiredKeys         int // rotated keys of stored sessions
 	GraceSessions       int // sessions with a rotated key that is still valid
-	UnconfirmedSessions int // sessions from identity providers whose last revalidation had no result
+	UnconfirmedSessions int // sessions whose last revalidation or recheck had no result
 }
 
 // Stats returns the current counts.

@@ -63,8 +63,7 @@ func (us *userTable) setAccountInfo(u *userRec, info encodedUserInfo) {
 // them. groupsExpiryMS is when the groups of the claims expire; 0 = there are none.
 func (s *state) effectiveUserInfo(r *sessionRec, claims sessionClaims) (info session.UserInfo, groupsExpiryMS int64) {
 	info = claims.info.decode()
-	hasExpiringGroups := len(info.Groups) > 0 && claims.dueMS == 0 // a provider's session ends with its claims
-	if hasExpiringGroups || r.isSiteKey() {
+	if r.isSiteKey() { // any other session ends with its claims
 		groupsExpiryMS = claims.expiryMS
 	}
 	account := s.users.accountInfo(s.users.at(r.user)).decode()

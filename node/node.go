@@ -128,6 +128,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.cancel = cancel
 	n.work.Go(func() { n.sealing.Run(running) })
 	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
+	n.work.Go(func() { n.Services.RunRechecks(running) })
 	if bytes := n.config.MemoryBytes; bytes > 0 {
 		n.work.Go(func() { n.Services.ReportMemoryLimitLoop(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
 	}

@@ -7,5 +7,5 @@ type DelegationRequest struct {
 	Label       string         // the user's name for the program; required
 	IdleTimeout *time.Duration // nil or 0 = the session ends only with its parent
 	UserAgent   string         // of the program; "" = the call's
-	Roles       []Role         // that the program gets, which the parent's roles must include; none = the parent's
+	Roles       []Role         // that the program gets, which the parent's must include; nil = the parent's, empty = user
 }

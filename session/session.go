@@ -66,7 +66,7 @@ type CheckResult struct {
 	// A delegated session has its parent's.
 	UserInfo
 	DisplayName string // the user's full name according to an identity provider; "" = unknown
-	// GroupsExpired reports that the groups from a directory have expired. Groups is empty until the user reauthenticates.
+	// GroupsExpired reports that a site key is suspended. Groups is empty until its user logs in again.
 	// For a site key, it reports that the key is suspended.
 	GroupsExpired bool
 	// Rotate reports that the client should rotate its key: the session's roles would change, or the presented key has

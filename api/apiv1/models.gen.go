@@ -359,7 +359,7 @@ type CheckedSession struct {
 	// and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
 	Groups Groups `json:"groups,omitempty,omitzero"`
 
-	// GroupsExpired The groups from a directory have expired. `groups` is omitted until the user reauthenticates.
+	// GroupsExpired The site key is suspended. `groups` is omitted until its user logs in again.
 	GroupsExpired bool `json:"groups_expired,omitempty,omitzero"`
 
 	// Roles The effective roles: those granted to the session that its user still has.
@@ -453,7 +453,7 @@ type Delegation struct {
 	// Label A display name for the session, such as `phone`. One line of at most 64 bytes.
 	Label Label `json:"label"`
 
-	// Roles The roles of the delegate, which the parent's must include. Default: the parent's.
+	// Roles The roles of the delegate, which the parent's must include. Omitted: the parent's. Empty: `user`.
 	Roles []Role `json:"roles,omitempty,omitzero"`
 
 	// UserAgent The user agent of the delegate, truncated to 512 bytes. Default: that of the request.

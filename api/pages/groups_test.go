@@ -33,7 +33,7 @@ func (*fakeDirectory) GrantsRoles() bool { return false }
 
 func (d *fakeDirectory) Authenticate(context.Context, string, string) (auth.GrantedPermissions, error) {
 	info := session.UserInfo{Email: "zoe@example.org", Groups: d.groups}
-	return auth.GrantedPermissions{Info: info, GroupsLifetime: 10 * time.Minute}, nil
+	return auth.GrantedPermissions{Info: info, ValidFor: 10 * time.Minute}, nil
 }
 
 func TestDirectory_GroupsExpire(t *testing.T) {
@@ -55,18 +55,16 @@ func TestDirectory_GroupsExpire(t *testing.T) {
 		b.get("/v1/forward-auth").want(t, status)
 		for _, key := range []session.Key{b.key(), delegated.Key} {
 			got, err := h.service.Check(t.Context(), contract.Call{Key: key, Audience: b.call().Audience})
-			if err != nil || !slices.Equal(got.Groups, want) || got.GroupsExpired != (want == nil) ||
-				got.Email != "zoe@example.org" {
-				t.Errorf("got %q, expired %t, %v, want %q", got.UserInfo, got.GroupsExpired, err, want)
+			if err != nil || !slices.Equal(got.Groups, want) || got.Email != "zoe@example.org" {
+				t.Errorf("got %q, %v, want %q", got.UserInfo, err, want)
 			}
 		}
 	}
 	directory.groups = []string{"hr"}
 	h.advance(10*time.Minute - time.Millisecond)
 	wantGroups(http.StatusNoContent, "finance", "local", "ops")
-	h.advance(time.Millisecond)
-	wantGroups(http.StatusUnauthorized)
-	b.get(loginPage).want(t, http.StatusOK, "Log in again", `name="max_auth_age"`)
 	b.post(loginPage, url.Values{"password": {password}, "max_auth_age": {""}}).wantRedirect(t, "/")
 	wantGroups(http.StatusNoContent, "hr", "local", "ops")
+	h.advance(10 * time.Minute)
+	b.get("/v1/forward-auth").want(t, http.StatusUnauthorized)
 }

@@ -291,7 +291,7 @@ func TestHandoff_ExpiredGroupsNeedThePassword(t *testing.T) {
 	b.advance(11 * time.Minute)
 	b.wantUser(wiki, "", "")
 	p := b.navigate(wiki+loginPage+"?max_auth_age=0", nil, "")
-	p.want(t, http.StatusOK, "Log in again")
+	p.want(t, http.StatusOK, "<h1>Log in</h1>")
 	b.submitLogin(p, "zoe", "")
 	b.wantUser(wiki, "?group=finance", "zoe")
 }

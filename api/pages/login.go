@@ -62,7 +62,7 @@ func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form u
 		return v, err // fail before the user types a password
 	}
 	checked, found, err := p.currentSession(ctx, r)
-	v.Again = (v.Again || checked.GroupsExpired) && found
+	v.Again = v.Again && found
 	if found {
 		v.User = checked.User
 	}

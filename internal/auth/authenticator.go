@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -15,9 +16,12 @@ type GrantedPermissions struct {
 	Policies []string
 	// Roles of the session, sorted, if the user has no account. nil means the role user.
 	Roles []session.Role
-	// Info is the user's e-mail address and groups, in canonical form. The groups are valid for GroupsLifetime.
-	Info           session.UserInfo
-	GroupsLifetime time.Duration
+	// Info is the user's e-mail address and groups, in canonical form.
+	Info session.UserInfo
+	// ValidFor is when the user's sessions end without another confirmation; 0 = DefaultConfirmationLifetime.
+	ValidFor time.Duration
+	// RecheckIn is when a Rechecker is asked for that confirmation; 0 = never.
+	RecheckIn time.Duration
 }
 
 // Authenticator checks passwords against an external system. Its methods are safe for concurrent use.
@@ -36,6 +40,12 @@ type Authenticator interface {
 
 // ErrRejected means that the user is unknown or not allowed, or that the password is wrong.
 var ErrRejected = errors.New("user or password rejected")
+
+// ErrNotAllowed is ErrRejected for a user who is in none of the allowed groups.
+var ErrNotAllowed = fmt.Errorf("%w: the user is in no allowed group", ErrRejected)
+
+// DefaultConfirmationLifetime is a working day.
+const DefaultConfirmationLifetime = 8 * time.Hour
 
 // Result is the result of AuthenticatorChain.Authenticate.
 type Result struct {

@@ -49,7 +49,7 @@ type DirectoryConfig struct {
 	// one comparatively expensive search to each login.
 	NestedGroups bool
 
-	// AllowedGroups restricts login to members of these groups. If empty, any user with the right password may log in.
+	// AllowedGroups are the groups whose members may log in; AllGroups admits every user. Required.
 	AllowedGroups []string
 	// GroupPolicies maps groups to policies. The first match is the default.
 	GroupPolicies []GroupPolicy
@@ -60,10 +60,16 @@ type DirectoryConfig struct {
 	// SiteGroups selects the groups whose common names are stored in a member's sessions; AllGroups selects all. Default:
 	// none.
 	SiteGroups []string
-	// GroupsLifetime is how long those are valid after the password was verified. Default 8 h.
-	GroupsLifetime time.Duration
 	// EmailAttribute is the attribute of the user's entry that holds the e-mail address. Default: none is read.
 	EmailAttribute string
+
+	// ConfirmationLifetime is how long a session lasts after the last password or successful recheck. Default 8 h.
+	ConfirmationLifetime time.Duration
+	// SearchDN and SearchPassword are an account that may read the users and their groups. Default: none, so users are
+	// not rechecked.
+	SearchDN, SearchPassword string
+	// RecheckInterval is how often that account rechecks a user who has sessions. Default 5 min.
+	RecheckInterval time.Duration
 
 	// Timeout limits one login across all servers: queueing, connecting, binding and searching. Default 3 s.
 	Timeout time.Duration
@@ -77,8 +83,8 @@ type DirectoryConfig struct {
 // retryAfter is the retry delay suggested to a client when a directory is unavailable.
 const retryAfter = time.Second
 
-// Directory authenticates logins by binding to an LDAP directory as the user. It stores no passwords and needs no
-// service account.
+// Directory authenticates logins by binding to an LDAP directory as the user. It stores no user's password, and
+// needs a search account only for rechecks.
 type Directory struct {
 	config DirectoryConfig
 	names  directoryNameMapper
@@ -96,6 +102,12 @@ func NewDirectory(c DirectoryConfig) (*Directory, error) {
 	}
 	if c.NestedGroups && c.Kind != Microsoft {
 		return nil, session.Invalid("nested_groups", "only Active Directory resolves nested groups")
+	}
+	if (c.SearchDN == "") != (c.SearchPassword == "") { // a bind without a password is anonymous
+		return nil, session.Invalid("search_password_file", "must be set together with search_dn, and not be empty")
+	}
+	if c.SearchDN != "" && c.RecheckInterval > c.ConfirmationLifetime/2 {
+		return nil, session.Invalid("recheck_interval", "must be at most half of confirmation_lifetime")
 	}
 	names, err := newDirectoryNameMapper(c)
 	if err != nil {
@@ -167,6 +179,15 @@ func (d *Directory) Close() { d.pool.slots.Close() }
 
 // Authenticate implements Authenticator.
 func (d *Directory) Authenticate(ctx context.Context, user, password string) (GrantedPermissions, error) {
+	return d.lookUp(ctx, user, func(c *ldap.Conn, who directoryUser) (directoryEntry, error) {
+		return d.bindAndSearch(c, who, password)
+	})
+}
+
+// lookUp returns the permissions for the entry that read finds. read must bind first, because connections are shared.
+func (d *Directory) lookUp(
+	ctx context.Context, user string, read func(*ldap.Conn, directoryUser) (directoryEntry, error),
+) (GrantedPermissions, error) {
 	who, err := d.names.mapUser(user)
 	if err != nil {
 		return GrantedPermissions{}, err
@@ -176,7 +197,7 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 	var found directoryEntry
 	err = d.pool.withConn(ctx, func(c *ldap.Conn) error {
 		var err error
-		found, err = d.bindAndSearch(c, who, password)
+		found, err = read(c, who)
 		return err
 	})
 	if err != nil {
@@ -186,7 +207,7 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 	if err != nil {
 		return GrantedPermissions{}, err
 	}
-	granted.GroupsLifetime = d.config.GroupsLifetime
+	granted.ValidFor, granted.RecheckIn = d.config.ConfirmationLifetime, d.RecheckInterval()
 	granted.Info, err = contract.ExternalUserInfo(found.email, d.rules.siteGroupNames(found.groups))
 	return granted, err
 }
@@ -197,15 +218,33 @@ func (d *Directory) bindAndSearch(c *ldap.Conn, who directoryUser, password stri
 	if err := c.Bind(who.bind, password); err != nil {
 		return directoryEntry{}, classifyBindError(err)
 	}
-	readEntry, readGroups := d.readOpenLDAPEntry, d.readOpenLDAPGroups
-	if d.config.Kind == Microsoft {
-		readEntry, readGroups = d.readActiveDirectoryEntry, d.readActiveDirectoryGroups
-	}
-	entry, err := readEntry(c, who)
+	entry, err := d.readEntry(c, who)
 	if err != nil {
 		return directoryEntry{}, err
 	}
-	groups, err := readGroups(c, who, entry)
+	if d.config.Kind == Microsoft {
+		if err := d.checkBindMatchesEntry(c, who, entry); err != nil {
+			return directoryEntry{}, err
+		}
+	}
+	return d.readGroups(c, who, entry)
+}
+
+// readEntry reads the user's entry, with any further attributes.
+func (d *Directory) readEntry(c *ldap.Conn, who directoryUser, further ...string) (*ldap.Entry, error) {
+	if d.config.Kind == Microsoft {
+		return d.readActiveDirectoryEntry(c, who, further)
+	}
+	return d.readOpenLDAPEntry(c, who, further)
+}
+
+// readGroups checks that entry has the user's name, and reads its groups.
+func (d *Directory) readGroups(c *ldap.Conn, who directoryUser, entry *ldap.Entry) (directoryEntry, error) {
+	read := d.readOpenLDAPGroups
+	if d.config.Kind == Microsoft {
+		read = d.readActiveDirectoryGroups
+	}
+	groups, err := read(c, who, entry)
 	return directoryEntry{email: entry.GetEqualFoldAttributeValue(d.config.EmailAttribute), groups: groups}, err
 }
 

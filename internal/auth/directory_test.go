@@ -214,7 +214,7 @@ func TestDirectory_SiteGroupsAndEmail(t *testing.T) {
 		c.SiteGroups, c.EmailAttribute = test.selected, test.attribute
 		g, err := newDirectory(t, c).Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
 		if err != nil || !slices.Equal(g.Info.Groups, test.want) || g.Info.Email != test.email ||
-			g.GroupsLifetime != c.GroupsLifetime {
+			g.ValidFor != c.ConfirmationLifetime {
 			t.Errorf("%q: got %+v, %v", test, g, err)
 		}
 	}

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,9 +24,10 @@ func (d *Directory) entryAttributes() []string {
 	return []string{d.names.attribute, d.config.EmailAttribute}
 }
 
-func (d *Directory) readOpenLDAPEntry(c *ldap.Conn, who directoryUser) (*ldap.Entry, error) {
+func (d *Directory) readOpenLDAPEntry(c *ldap.Conn, who directoryUser, further []string) (*ldap.Entry, error) {
 	return d.searchOne(c, &ldap.SearchRequest{
-		BaseDN: who.bind, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: d.entryAttributes(),
+		BaseDN: who.bind, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)",
+		Attributes: append(d.entryAttributes(), further...),
 	})
 }
 
@@ -50,11 +52,11 @@ func (d *Directory) readOpenLDAPGroups(c *ldap.Conn, who directoryUser, entry *l
 // matchingRuleInChain is Active Directory's LDAP_MATCHING_RULE_IN_CHAIN, which follows nested membership.
 const matchingRuleInChain = "1.2.840.113556.1.4.1941"
 
-func (d *Directory) readActiveDirectoryEntry(c *ldap.Conn, who directoryUser) (*ldap.Entry, error) {
+func (d *Directory) readActiveDirectoryEntry(c *ldap.Conn, who directoryUser, further []string) (*ldap.Entry, error) {
 	return d.searchOne(c, &ldap.SearchRequest{
 		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: 2,
 		Filter:     fmt.Sprintf("(%s=%s)", d.names.attribute, ldap.EscapeFilter(who.login)),
-		Attributes: append(d.entryAttributes(), "memberOf"),
+		Attributes: slices.Concat(d.entryAttributes(), further, []string{"memberOf"}),
 	})
 }
 
@@ -64,9 +66,6 @@ func (d *Directory) readActiveDirectoryGroups(
 	c *ldap.Conn, who directoryUser, entry *ldap.Entry,
 ) ([]directoryGroup, error) {
 	if _, err := d.names.canonicalLogin(who, entry); err != nil {
-		return nil, err
-	}
-	if err := d.checkBindMatchesEntry(c, who, entry); err != nil {
 		return nil, err
 	}
 	names := entry.GetEqualFoldAttributeValues("memberOf")
@@ -144,12 +143,15 @@ var errNotOneEntry = errors.New(
 		"their own entries",
 )
 
+var errNoEntry = fmt.Errorf("no entry: %w", errNotOneEntry)
+
 // searchOne runs a search that must return exactly one entry.
 func (d *Directory) searchOne(c *ldap.Conn, r *ldap.SearchRequest) (*ldap.Entry, error) {
 	found, err := d.search(c, r)
 	switch {
-	case ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultNoSuchObject),
-		err == nil && len(found) != 1:
+	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject), err == nil && len(found) == 0:
+		return nil, errNoEntry
+	case ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded), err == nil && len(found) > 1:
 		return nil, errNotOneEntry
 	case err != nil:
 		return nil, fmt.Errorf("read the user's entry: %w", err)

@@ -20,7 +20,10 @@ func (h *Hasher) CountWork(blocks *uint64) {
 
 // DefaultDirectoryConfig returns the defaults documented in DirectoryConfig.
 func DefaultDirectoryConfig(k DirectoryKind) DirectoryConfig {
-	c := DirectoryConfig{Kind: k, Timeout: 3 * time.Second, MaxConnections: 8, GroupsLifetime: 8 * time.Hour}
+	c := DirectoryConfig{
+		Kind: k, Timeout: 3 * time.Second, MaxConnections: 8, ConfirmationLifetime: DefaultConfirmationLifetime,
+		AllowedGroups: []string{AllGroups},
+	}
 	if k == Microsoft {
 		c.UserPattern = accountPattern
 	}

@@ -77,10 +77,11 @@ func (n groupName) matchesAny(groups []directoryGroup) bool {
 
 // groupPermissionRules map a user's groups to permissions.
 type groupPermissionRules struct {
-	allowed  []groupName
-	policies []groupToPolicyRule
-	roles    []groupToRoleRule
-	sites    []groupName // DirectoryConfig.SiteGroups
+	allowsAll bool
+	allowed   []groupName
+	policies  []groupToPolicyRule
+	roles     []groupToRoleRule
+	sites     []groupName // DirectoryConfig.SiteGroups
 }
 
 type groupToPolicyRule struct {
@@ -95,6 +96,14 @@ type groupToRoleRule struct {
 
 func newGroupPermissionRules(c DirectoryConfig) (groupPermissionRules, error) {
 	var rules groupPermissionRules
+	if len(c.AllowedGroups) == 0 {
+		return rules, session.Invalid("allowed_groups", "is required: list the groups that may log in, or %q for all users",
+			AllGroups)
+	}
+	rules.allowsAll = slices.Contains(c.AllowedGroups, AllGroups)
+	if rules.allowsAll && len(c.AllowedGroups) > 1 {
+		return rules, session.Invalid("allowed_groups", "%q admits all users, so list no group beside it", AllGroups)
+	}
 	for _, text := range c.AllowedGroups {
 		name, err := parseGroupName("allowed_groups", text)
 		if err != nil {
@@ -134,7 +143,7 @@ func newGroupPermissionRules(c DirectoryConfig) (groupPermissionRules, error) {
 
 // needsGroups reports whether any rule depends on the user's groups.
 func (r groupPermissionRules) needsGroups() bool {
-	return len(r.allowed)+len(r.policies)+len(r.roles)+len(r.sites) > 0
+	return !r.allowsAll || len(r.policies)+len(r.roles)+len(r.sites) > 0
 }
 
 // siteGroupNames returns the common names of the groups that DirectoryConfig.SiteGroups selects.
@@ -147,11 +156,11 @@ func (r groupPermissionRules) siteGroupNames(groups []directoryGroup) (names []s
 	return names
 }
 
-// grantFor returns the grant for a member of groups, or ErrRejected.
+// grantFor returns the grant for a member of groups, or ErrNotAllowed.
 func (r groupPermissionRules) grantFor(groups []directoryGroup) (GrantedPermissions, error) {
 	in := func(n groupName) bool { return n.matchesAny(groups) }
-	if len(r.allowed) > 0 && !slices.ContainsFunc(r.allowed, in) {
-		return GrantedPermissions{}, ErrRejected
+	if !r.allowsAll && !slices.ContainsFunc(r.allowed, in) {
+		return GrantedPermissions{}, ErrNotAllowed
 	}
 	var g GrantedPermissions
 	for _, rule := range r.policies {

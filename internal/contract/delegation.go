@@ -20,7 +20,7 @@ func NormalizeDelegation(d session.DelegationRequest) (session.DelegationRequest
 	}
 	d.UserAgent = TruncateUserAgent(d.UserAgent)
 	var err error
-	if len(d.Roles) > 0 {
+	if d.Roles != nil {
 		d.Roles, err = NormalizeRoles(d.Roles)
 	}
 	return d, err

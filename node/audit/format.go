@@ -154,12 +154,21 @@ func describeSessionEnd(l MatchedLine) string {
 	case fsm.CauseProvider.String():
 		return "logged out, because the identity provider logged the user out"
 	case fsm.CauseRefused.String():
+		if l.Reason == fsm.ReasonDirectory {
+			return "logged out, because the user was deleted or disabled in the directory"
+		}
 		return "logged out, because the identity provider refused to confirm the session"
 	case fsm.CauseNotAllowed.String():
+		if l.Reason == fsm.ReasonDirectory {
+			return "logged out, because the user's groups in the directory no longer allow the session"
+		}
 		return "logged out, because the user's groups or address at the identity provider are no longer allowed here"
 	case fsm.CauseRenamed.String():
 		return "logged out, because the user has another name at the identity provider"
 	case fsm.CauseUnconfirmed.String():
+		if l.Reason == fsm.ReasonDirectory {
+			return "logged out, because the directory had not confirmed the user within confirmation_lifetime"
+		}
 		return "logged out, because the identity provider could not confirm the session within oidc.max_outage"
 	case fsm.CauseUnbound.String():
 		return "logged out, because the policy requires a device-bound session, and the browser did not bind it"

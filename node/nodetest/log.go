@@ -144,6 +144,9 @@ func (l *Log) Snapshot() ([]byte, error) {
 	return out.Bytes(), err
 }
 
+// Stats returns the statistics of the state machine.
+func (l *Log) Stats() fsm.Stats { return l.machine.Stats() }
+
 // Stall advances the log's time without an entry, as when the disks of a majority hang.
 func (l *Log) Stall(d time.Duration) { l.nowMS.Add(d.Milliseconds()) }
 

@@ -25,6 +25,10 @@ func (s *LoginService) verifyPassword(
 	if err != nil {
 		return loginProof{}, err
 	}
+	if l.Permanent && checked.External && checked.RecheckIn == 0 {
+		s.throttle.Refund(ctx, checked.Attempt)
+		return loginProof{}, errPermanentWithoutRecheck()
+	}
 	create.UserVersion, create.Attempt = checked.Account.Version, checked.Attempt
 	create.PasswordOnly, create.SecondFactor = !checked.SecondFactor, checked.SecondFactor
 	if checked.External {
@@ -42,4 +46,10 @@ func selectGrantedPolicy(granted []string, create *fsmpb.CreateSession) {
 		create.Policy = granted[0]
 	}
 	create.External.GrantsPolicy = slices.Contains(granted, create.Policy) // otherwise apply checks the account
+}
+
+// errPermanentWithoutRecheck rejects a key that would outlive its user's entry in the directory.
+func errPermanentWithoutRecheck() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "permanent",
+		Message: "a directory's user can have a permanent session only if the directory has a search account (search_dn)"}
 }

@@ -55,7 +55,7 @@ func (s *Sessions) Collectors() []prometheus.Collector {
 		_, bytes := s.local.usage()
 		out.Gauge("local_attribute_bytes", "Memory of node-local attributes.", float64(bytes))
 		out.Gauge("unconfirmed_sessions",
-			"Sessions of the cluster that their identity provider has neither confirmed nor refused at the last attempt.",
+			"Sessions that their identity provider or directory has neither confirmed nor refused at the last attempt.",
 			float64(s.fsm.Stats().UnconfirmedSessions))
 		out.Gauge("revalidation_delay_seconds", "How long the next session to revalidate has been due.",
 			s.revalidationDelay().Seconds())

@@ -72,7 +72,7 @@ func (s *RevocationService) RevokeUserSessions(
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	if len(which.Numbers) > 0 {
+	if which.Numbers != nil {
 		return s.revokeByNumbers(ctx, p, name, which)
 	}
 	if p.Session().Confined {

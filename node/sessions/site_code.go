@@ -33,9 +33,6 @@ func (s *DelegationService) IssueSiteCode(
 	if err := checkAuthAge(c, t, s.fsm); err != nil {
 		return "", err
 	}
-	if groupsExpired(*t.Session(), s.core.NowMS()) { // forward auth would reject the site session
-		return "", contract.ErrReauthenticationRequired()
-	}
 	if err := s.keyRate.take(t); err != nil {
 		return "", err
 	}

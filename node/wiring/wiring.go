@@ -93,6 +93,7 @@ type Services struct {
 	*events.Hub
 	*backup.Manager
 	*authn.Challenges
+	*authn.Rechecks
 
 	core       *core.Core
 	sealing    *sealing.Keyring
@@ -121,6 +122,7 @@ func New(c Config) *Services {
 
 	s := &Services{core: base, sealing: c.Sealing, passwords: passwords, logger: c.Logger}
 	s.Challenges = authn.NewChallenges(authentication)
+	s.Rechecks = authn.NewRechecks(authentication, c.Cluster.NodeID)
 	s.Sessions = sessions.New(sessions.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,
 		Authorizer: authorizer, Keys: keys, Passwords: passwords, Throttle: throttle,

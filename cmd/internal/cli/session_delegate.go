@@ -36,7 +36,10 @@ earlier: "hydrastore session revoke ID".`,
 		if d.Label == "" {
 			return usageErrorf("--label is required")
 		}
-		d.IdleTimeout, d.Roles = idle.value, toRoles(roles)
+		d.IdleTimeout = idle.value
+		if c.Flags().Changed("role") {
+			d.Roles = toRoles(roles)
+		}
 		return f.withAuthenticatedClient(c.Context(), func(ctx context.Context, r *clusterClient) error {
 			if r.key.IsZero() {
 				return usageErrorf("--socket has no session to delegate")

@@ -58,6 +58,10 @@ func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 	roles := groupMappingParser("ROLE", func(group, role string) auth.GroupRole {
 		return auth.GroupRole{Group: group, Role: session.Role(role)}
 	})
+	setSearchPassword := func(content string) error {
+		d.SearchPassword = strings.TrimRight(content, "\r\n")
+		return nil
+	}
 	return []Setting{
 		{Key: section + "servers", value: stringListParser().bindTo(&d.Servers),
 			Help: "Directory servers, in failover order: `ldaps://HOST`, or `ldap://HOST` with StartTLS. Required."},
@@ -67,7 +71,7 @@ func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 			Help: "Use `ldap://` without StartTLS, which sends passwords in plaintext."},
 		{Key: section + "allowed_groups", value: stringListParser().bindTo(&d.AllowedGroups),
 			Help: "Only members of these groups may log in. Give each group's common name, or its DN (only in the file, " +
-				"because a DN contains commas). Default: all users."},
+				"because a DN contains commas); `*` for all users. Required."},
 		{Key: section + "group_policies", value: policies.bindTo(&d.GroupPolicies),
 			Help: "`GROUP=POLICY`: the policies that a group's members may use. The first match is the user's default."},
 		{Key: section + "group_roles", value: roles.bindTo(&d.GroupRoles),
@@ -76,9 +80,17 @@ func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 		{Key: section + "site_groups", value: stringListParser().bindTo(&d.SiteGroups),
 			Help: "Groups that [protected sites](protect-a-site.md#groups) can require and see, by common name or DN; `*` " +
 				"for all. Default: none."},
-		{Key: section + "groups_lifetime", Default: "8h",
-			value: durationRangeParser(time.Minute, 30*24*time.Hour).bindTo(&d.GroupsLifetime),
-			Help:  "How long `site_groups` are valid. Protected sites then ask their members for the password again."},
+		{Key: section + "search_dn", value: stringParser().bindTo(&d.SearchDN),
+			Help: "Bind name of an account that may read users and groups, for [rechecks](#rechecks). Default: none."},
+		{Key: section + "search_password_file", SecretFile: true, requires: section + "search_dn",
+			value: bindFileContent(maxPasswordFile, setSearchPassword),
+			Help:  "File with the password of `search_dn`. It is read at startup."},
+		{Key: section + "recheck_interval", Default: "5m", requires: section + "search_dn",
+			value: durationRangeParser(time.Second, 12*time.Hour).bindTo(&d.RecheckInterval),
+			Help:  "How often a user with sessions is rechecked. Each recheck costs a bind, up to two searches and a write."},
+		{Key: section + "confirmation_lifetime", Default: formatDuration(auth.DefaultConfirmationLifetime),
+			value: durationRangeParser(time.Minute, 24*time.Hour).bindTo(&d.ConfirmationLifetime),
+			Help:  "How long a session lasts after the directory last confirmed its user, by a password or a recheck."},
 		{Key: section + "email_attribute", value: stringParser().bindTo(&d.EmailAttribute),
 			Help: "Attribute with the user's e-mail address, usually `mail`. Default: no address is read."},
 		{Key: section + "timeout", Default: "3s",

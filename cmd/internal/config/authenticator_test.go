@@ -26,6 +26,7 @@ authenticator:
     servers: [ldaps://dc.example.org]
     base_dn: dc=example,dc=org
     domain: CORP
+    allowed_groups: ["*"]
 `
 
 func TestLoad_LDAP(t *testing.T) {
@@ -77,6 +78,9 @@ func TestLoad_LDAPErrors(t *testing.T) {
 			"OPENLDAP_SERVERS=ldap.example.org",
 			"authenticator.openldap.servers: \"ldap.example.org\" is not a directory server URL",
 		},
+		{"OPENLDAP_ALLOWED_GROUPS=,", "authenticator.openldap.allowed_groups: is required"},
+		{"OPENLDAP_ALLOWED_GROUPS=*,staff", "authenticator.openldap.allowed_groups: \"*\" admits all users"},
+		{"OPENLDAP_SEARCH_DN=cn=search", "authenticator.openldap.search_password_file: must be set together"},
 		{"OPENLDAP_USER_PATTERN=ada", "authenticator.openldap.user_pattern: must contain {user} exactly once"},
 		{"OPENLDAP_BASE_DN=example", "authenticator.openldap.base_dn: "},
 		{"OPENLDAP_GROUP_POLICIES=ops", "authenticator.openldap.group_policies: GROUP=POLICY is needed"},

@@ -215,6 +215,14 @@ func (l *loader) clusterSettings() []Setting {
 	})
 }
 
+// requireEventKinds rejects an empty list, which would send all events.
+func requireEventKinds(kinds []session.EventKind) error {
+	if len(kinds) == 0 {
+		return errors.New("is empty: list kinds of events, or remove the setting to send all")
+	}
+	return nil
+}
+
 func (l *loader) passwordRuleSettings() []Setting {
 	r := &l.config.PasswordRules
 	setDenied := func(content string) error {
@@ -324,8 +332,9 @@ func (l *loader) logAndEventSettings() []Setting {
 				"rotating the secret. Required with `webhook.url`."},
 		{Key: "webhook.ca_file", requires: "webhook.url", value: bindCAFile(&c.Webhook.RootCAs),
 			Help: "PEM certificates of the CAs that sign the receiver's certificate. Default: the system's CAs."},
-		{Key: "webhook.events", requires: "webhook.url", value: listParser(parseEventKind).bindTo(&c.Webhook.Events),
-			Help: "Kinds of events to send, such as `login` and `session_ended`. Default: all."},
+		{Key: "webhook.events", requires: "webhook.url",
+			value: listParser(parseEventKind).withValidation(requireEventKinds).bindTo(&c.Webhook.Events),
+			Help:  "Kinds of events to send, such as `login` and `session_ended`. Default: all."},
 	}
 }
 

@@ -29,6 +29,10 @@ const (
 	AccountPattern = "cn={user},ou=accounts," + BaseDN
 	// Password is appended to a user's name to form that user's password.
 	Password = "-has-a-password"
+	// SearchDN is an account that can read all entries.
+	SearchDN = "cn=other,ou=accounts," + BaseDN
+	// SearchPassword is its password.
+	SearchPassword = "other" + Password
 
 	rootDN       = "cn=root," + BaseDN
 	rootPassword = "root-of-the-directory"
@@ -187,7 +191,18 @@ func (s *Server) RemoveFromGroup(group, user string) error {
 	return s.modify(group, func(r *ldap.ModifyRequest) { r.Delete("memberUid", []string{user}) })
 }
 
+// DeleteUser deletes the entry that UserPattern names.
+func (s *Server) DeleteUser(user string) error {
+	return s.asRoot(func(c *ldap.Conn) error { return c.Del(ldap.NewDelRequest("uid="+user+",ou=users,"+BaseDN, nil)) })
+}
+
 func (s *Server) modify(group string, change func(*ldap.ModifyRequest)) error {
+	r := ldap.NewModifyRequest("cn="+group+",ou=groups,"+BaseDN, nil)
+	change(r)
+	return s.asRoot(func(c *ldap.Conn) error { return c.Modify(r) })
+}
+
+func (s *Server) asRoot(f func(*ldap.Conn) error) error {
 	c, err := ldap.DialURL(s.URL())
 	if err != nil {
 		return err
@@ -196,9 +211,7 @@ func (s *Server) modify(group string, change func(*ldap.ModifyRequest)) error {
 	if err := c.Bind(rootDN, rootPassword); err != nil {
 		return err
 	}
-	r := ldap.NewModifyRequest("cn="+group+",ou=groups,"+BaseDN, nil)
-	change(r)
-	return c.Modify(r)
+	return f(c)
 }
 
 func (s *Server) path(name string) string { return filepath.Join(s.dir, name) }

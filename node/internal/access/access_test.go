@@ -87,6 +87,23 @@ func TestDelegate_NarrowsRolesAndKeepsAudience(t *testing.T) {
 	}
 }
 
+func TestEmptyList_SelectsNothing(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addUser("desk", session.RoleHelpDesk)
+	parent := f.logIn(session.Login{User: "desk"})
+	issued, err := f.service.Delegate(t.Context(), parent,
+		session.DelegationRequest{Label: "script", Roles: []session.Role{}})
+	f.wantCode("delegate", err, "")
+	checked, err := f.service.Check(t.Context(), contract.Call{Key: issued.Key})
+	if err != nil || !slices.Equal(checked.Roles, []session.Role{session.RoleUser}) {
+		t.Errorf("a delegation of no roles: got %v, %v", checked.Roles, err)
+	}
+	revoked, err := f.service.RevokeUserSessions(t.Context(), parent, "desk", session.UserSessionFilter{Numbers: []uint64{}})
+	if err != nil || revoked.Count != 0 {
+		t.Errorf("a revocation of no numbers: got %d, %v", revoked.Count, err)
+	}
+}
+
 func TestDelegate_GainsNoLaterReauthentication(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("ann", session.RoleUser)

@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -20,14 +21,17 @@ func GrantedRoles(v auth.Result) *fsmpb.RoleList {
 	return fsm.RolesToProto(v.Roles)
 }
 
-// GrantedClaims returns the e-mail address and groups that a directory has just reported, or nil.
+// GrantedClaims returns the claims of a user whom a directory has just confirmed, and nil for a local user.
 func GrantedClaims(v auth.Result, nowMS int64) *fsmpb.Claims {
-	if v.Info.IsZero() {
+	if !v.External {
 		return nil
 	}
-	return &fsmpb.Claims{
-		Email: v.Info.Email, Groups: v.Info.Groups, ExpiryMs: nowMS + v.GroupsLifetime.Milliseconds(),
+	validFor := cmp.Or(v.ValidFor, auth.DefaultConfirmationLifetime)
+	claims := &fsmpb.Claims{Email: v.Info.Email, Groups: v.Info.Groups, ExpiryMs: nowMS + validFor.Milliseconds()}
+	if v.RecheckIn > 0 {
+		claims.RecheckMs = nowMS + v.RecheckIn.Milliseconds()
 	}
+	return claims
 }
 
 // recordAuthentication counts an authenticator's outcome and logs why it was unavailable.

@@ -1,0 +1,93 @@
+package auth_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/auth/slapdtest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func recheckOutcome(err error) string {
+	switch {
+	case err == nil:
+		return "confirmed"
+	case errors.Is(err, auth.ErrNotAllowed):
+		return "not allowed"
+	case errors.Is(err, auth.ErrRejected):
+		return "refused"
+	}
+	return "unknown"
+}
+
+func TestDirectory_Recheck(t *testing.T) {
+	t.Parallel()
+	s := startSlapd(t)
+	c := openLDAP(t, s)
+	c.SearchDN, c.SearchPassword, c.RecheckInterval = slapdtest.SearchDN, slapdtest.SearchPassword, time.Minute
+	c.AllowedGroups, c.GroupRoles = []string{"staff"}, []auth.GroupRole{{Group: "ops", Role: session.RoleAdmin}}
+	want := func(c auth.DirectoryConfig, user, want string) auth.GrantedPermissions {
+		t.Helper()
+		granted, err := newDirectory(t, c).Recheck(t.Context(), user)
+		if got := recheckOutcome(err); got != want {
+			t.Errorf("%s: got %s (%v), want %s", user, got, err, want)
+		}
+		return granted
+	}
+	if got := want(c, "ada", "confirmed"); !slices.Contains(got.Roles, session.RoleAdmin) || got.RecheckIn != time.Minute {
+		t.Errorf("got %+v, want an admin who is due in a minute", got)
+	}
+	want(c, "o,neil", "not allowed")
+	if err := s.DeleteUser("ada"); err != nil {
+		t.Fatal(err)
+	}
+	want(c, "ada", "refused")
+
+	accounts := c
+	accounts.Kind, accounts.Domain, accounts.UserPattern = auth.Microsoft, "CORP", slapdtest.AccountPattern
+	want(accounts, `corp\eve`, "confirmed")
+	want(accounts, `corp\nobody`, "refused")
+
+	wrongPassword, hiddenUsers := c, c
+	wrongPassword.SearchPassword = "expired"
+	want(wrongPassword, "bob", "unknown")
+	hiddenUsers.UserPattern = strings.Replace(c.UserPattern, "ou=users", "ou=hidden", 1)
+	want(hiddenUsers, "bob", "unknown")
+	s.Stop()
+	want(c, "bob", "unknown")
+}
+
+func TestDirectory_RecheckRefusesDisabledAccounts(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[[2]string]string{
+		{"userAccountControl", "512"}:               "confirmed",
+		{"userAccountControl", "514"}:               "refused",
+		{"accountExpires", "0"}:                     "confirmed",
+		{"accountExpires", "9223372036854775807"}:   "confirmed",
+		{"accountExpires", "132223104000000000"}:    "refused", // 2020
+		{"pwdAccountLockedTime", "20260101000000Z"}: "confirmed",
+		{"pwdAccountLockedTime", "000001010000Z"}:   "refused",
+		{"nsAccountLock", "TRUE"}:                   "refused",
+	} {
+		c := auth.DefaultDirectoryConfig(auth.Microsoft)
+		c.Domain, c.BaseDN, c.Insecure, c.Timeout = "CORP", slapdtest.BaseDN, true, testTimeout
+		c.SearchDN, c.SearchPassword, c.RecheckInterval = `CORP\search`, "secret", time.Minute
+		c.Servers = []string{fakeDirectory(t, func(operation byte, request string) [][]byte {
+			if operation == bindRequest {
+				return [][]byte{ldapResult(bindResponse, 0)}
+			}
+			attributes := map[string]string{"sAMAccountName": "ada"}
+			if strings.Contains(request, status[0]) {
+				attributes[status[0]] = status[1]
+			}
+			return [][]byte{entry("cn=Ada,"+slapdtest.BaseDN, attributes), ldapResult(searchDone, 0)}
+		})}
+		if _, err := newDirectory(t, c).Recheck(t.Context(), `corp\ada`); recheckOutcome(err) != want {
+			t.Errorf("%s: got %v, want %s", status, err, want)
+		}
+	}
+}
