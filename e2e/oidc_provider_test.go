@@ -118,15 +118,7 @@ func TestOIDC_RealProvider(t *testing.T) {
 	}
 	reloadUntil("Log in with Example Corp")
 
-	logInAtProvider("eve")
-	b.wantPage(page, `users ["corp.eve"]`)
-	b.do(chromedp.Navigate(host + "/.hydrastore/logout?return_to=/goodbye"))
-	click("button")
-	click("button[name=logout]") // at the provider
-	b.wantPage(host+"/.hydrastore/login?return_to=%2Fgoodbye", "Log in with Example Corp")
-	b.do(chromedp.Navigate(page))
-
-	logInAtProvider("bob") // the provider asks for a password again
+	logInAtProvider("bob")
 	b.wantPage(page, `users ["corp.bob"]`)
 	setGroups("bob", json.RawMessage("null"))
 	reloadUntil("Log in with Example Corp")
@@ -135,4 +127,15 @@ func TestOIDC_RealProvider(t *testing.T) {
 	b.do(chromedp.Navigate(callback))
 	b.wantPage(callback, "This login has expired")
 	b.wantReadable("pages-provider-expired")
+
+	b = startBrowser(t) // with a time limit of its own
+	b.do(chromedp.Navigate(page))
+	logInAtProvider("eve")
+	b.wantPage(page, `users ["corp.eve"]`)
+	b.do(chromedp.Navigate(host + "/.hydrastore/logout?return_to=/goodbye"))
+	click("button")
+	click("button[name=logout]") // at the provider
+	b.wantPage(host+"/.hydrastore/login?return_to=%2Fgoodbye", "Log in with Example Corp")
+	click(providerButton)
+	b.do(chromedp.SendKeys(chromedp.CSS("[name=login]"), "eve")) // the provider asks again
 }

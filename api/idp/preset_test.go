@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
@@ -129,15 +130,26 @@ func TestProbe_SaysWhatWillNotWork(t *testing.T) {
 		"warning: auth_time":           discovery("claims_supported", []string{"sub"}),
 		"warning: the scope email":     discovery("scopes_supported", []string{"profile"}),
 		"warning: no refresh tokens":   discovery("grant_types_supported", []string{"authorization_code"}),
+		"warning: cannot tell": func(b *idptest.Behaviour) {
+			b.Responses = map[string]idptest.Response{"/token": {Status: 400, Body: `{"error":"unauthorized_client"}`}}
+		},
 		"warning: set preset: dex": func(b *idptest.Behaviour) {
 			b.Discovery = map[string]any{"authorization_endpoint": "/auth", "device_authorization_endpoint": "/device/code"}
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			f := newFixture(t, withProviderLogout)
-			f.provider.Change(change)
-			r := f.providers.Probe(t.Context())[0]
+			provider, login := idptest.Start(t), idp.DefaultLoginConfig()
+			provider.Change(change)
+			login.ClientSecret = func() string { return idptest.ClientSecret }
+			withProviderLogout(&login)
+			providers, err := idp.New(t.Context(), idp.Config{
+				Issuers: []idp.Issuer{{URL: provider.URL, ClientID: idptest.ClientID, Login: &login}}, Timeout: time.Minute,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := providers.Probe(t.Context())[0]
 			severity, text, _ := strings.Cut(want, ": ")
 			findings := map[string][]string{"error": r.Errors, "warning": r.Warnings}[severity]
 			found := slices.ContainsFunc(findings, func(finding string) bool { return strings.Contains(finding, text) })

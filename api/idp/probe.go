@@ -74,13 +74,24 @@ func (p *provider) probeKeys(ctx context.Context) (*oidc.Provider, error) {
 	return metadata, nil
 }
 
-func (c *Client) probe(ctx context.Context, metadata *oidc.Provider, r *Report) {
+// probeSecret sends a made-up refresh token. Providers authenticate the client first, and should then refuse the token.
+func (c *Client) probeSecret(ctx context.Context, metadata *oidc.Provider, r *Report) {
 	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
 	defer cancel()
-	// Providers authenticate the client before they look at the token, so a made-up one should be refused.
-	if _, err := c.requestRefresh(ctx, metadata, rand.Text()); err != nil && !errors.Is(err, errRefused) {
+	_, err := c.requestRefresh(ctx, metadata, rand.Text())
+	rejected, isRejected := errors.AsType[*tokenError](err)
+	switch {
+	case err == nil || errors.Is(err, errRefused):
+	case isRejected && rejected.status == http.StatusBadRequest && rejected.code == "unauthorized_client":
+		// The standard means a client without this grant type. Gitea 1.25 means a token that it cannot parse.
+		r.warnf("cannot tell whether the client may use refresh tokens: the provider returned unauthorized_client")
+	default:
 		r.errorf("logins or revalidation will fail: %v", err)
 	}
+}
+
+func (c *Client) probe(ctx context.Context, metadata *oidc.Provider, r *Report) {
+	c.probeSecret(ctx, metadata, r)
 	document := documentOf(metadata)
 	c.probeFlow(document, r)
 	c.probeClaims(document, r)

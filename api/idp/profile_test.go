@@ -2,6 +2,7 @@ package idp_test
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"strings"
@@ -9,45 +10,46 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 func TestLogin_AdmitsOnlyListedUsers(t *testing.T) {
 	t.Parallel()
+	f := newFixture(t, func(c *idp.LoginConfig) {
+		c.AllowedGroups, c.AllowedDomains, c.AllowedUsers = []string{"staff"}, []string{"corp.example"}, []string{"kim"}
+	})
 	for name, c := range map[string]struct {
 		claims   map[string]any
 		admitted bool
 	}{
 		"unlisted":          {nil, false},
 		"group":             {map[string]any{"groups": "staff"}, true},
-		"user":              {map[string]any{"preferred_username": "Kim"}, true},
-		"look-alike user":   {map[string]any{"preferred_username": "\u212aim"}, false},
+		"user":              {map[string]any{"preferred_username": "Kim", "sub": "s-2"}, true},
+		"look-alike user":   {map[string]any{"preferred_username": "\u212aim", "sub": "s-2"}, false},
 		"domain":            {map[string]any{"email": "ann@Corp.example"}, true},
 		"subdomain":         {map[string]any{"email": "ann@x.corp.example"}, false},
 		"domain as name":    {map[string]any{"email": `"ann@corp.example"@example.org`}, false},
 		"unverified domain": {map[string]any{"email": "ann@corp.example", "email_verified": false}, false},
 		"role only":         {map[string]any{"groups": "operators"}, false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := newFixture(t, func(c *idp.LoginConfig) {
-				c.AllowedGroups, c.AllowedDomains, c.AllowedUsers = []string{"staff"}, []string{"corp.example"}, []string{"kim"}
-			}).browser()
-			for name, value := range c.claims {
-				b.setClaim(name, value)
-			}
-			if c.admitted {
-				b.logIn()
-				return
-			}
-			b.want(b.tryLogIn(sitePath), http.StatusForbidden, "in none of allowed_groups")
-			b.wantEvent("login_failed", "in none of allowed_groups")
-			text, err := os.ReadFile(b.auditFile)
-			if err != nil || !strings.Contains(string(text), `"method":"oidc","subject":"s-1","reason":"not_allowed"`) {
-				t.Errorf("got the audit log %s, %v", text, err)
-			}
+		f.provider.Change(func(b *idptest.Behaviour) {
+			b.Claims = map[string]any{"sub": "s-1", "preferred_username": "ann", "email_verified": true}
+			maps.Copy(b.Claims, c.claims)
 		})
+		page := f.browser().tryLogIn(sitePath)
+		if c.admitted != (page.Code == http.StatusSeeOther) {
+			t.Errorf("%s: got %d", name, page.Code)
+		}
+		if !c.admitted {
+			f.want(page, http.StatusForbidden, "in none of allowed_groups")
+		}
 	}
+	f.wantEvent("login_failed", "in none of allowed_groups")
+	testutil.Eventually(t, "the subject in the audit log", func() bool {
+		text, _ := os.ReadFile(f.auditFile)
+		return strings.Contains(string(text), `"method":"oidc","subject":"s-1","reason":"not_allowed"`)
+	})
 }
 
 func TestLogin_GivesRolesByUser(t *testing.T) {

@@ -122,6 +122,7 @@ func TestRevalidation_TellsRefusalFromOtherFailures(t *testing.T) {
 	gateway := func(status int) idptest.Response {
 		return idptest.Response{Status: status, ContentType: "text/html", Body: "<h1>Blocked</h1>"}
 	}
+	b := newFixture(t).browser()
 	for name, c := range map[string]struct {
 		path     string
 		response idptest.Response
@@ -146,21 +147,18 @@ func TestRevalidation_TellsRefusalFromOtherFailures(t *testing.T) {
 		"UserInfo gateway 403": {"/userinfo", gateway(403), false},
 		"UserInfo 429":         {"/userinfo", idptest.Response{Status: 429}, false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := newFixture(t).browser().logIn()
-			b.setResponse(c.path, c.response)
-			b.revalidateAfter(interval)
-			if c.refused {
-				b.wantSessions(0)
-				return
-			}
+		b.logIn().setResponse(c.path, c.response)
+		b.revalidateAfter(interval)
+		if ended := b.service.SessionCount() == 0; ended != c.refused {
+			t.Errorf("%s: the session has ended: %t", name, ended)
+		}
+		b.provider.Change(func(b *idptest.Behaviour) { b.Responses = nil })
+		if !c.refused {
 			b.wantUnconfirmed(1)
-			b.provider.Change(func(b *idptest.Behaviour) { b.Responses = nil })
 			b.revalidateAfter(interval)
 			b.wantSessions(1)
 			b.wantUnconfirmed(0)
-		})
+		}
 	}
 }
 
@@ -309,7 +307,12 @@ func TestRevalidation_SharesOneTokenPerUser(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *idp.LoginConfig) { c.RefreshTokenPerUser = true })
 	f.provider.Change(func(b *idptest.Behaviour) { b.OneRefreshToken = true })
-	laptop, phone, tablet := f.browser().logIn(), f.browser().logIn(), f.browser().logIn()
+	f.setClaim("groups", []string{"operators"})
+	laptop, phone := f.browser().logIn(), f.browser().logIn()
+	f.want(laptop.check("role=admin"), http.StatusNoContent, "")
+	f.setClaim("groups", []string{"finance"})
+	tablet := f.browser().logIn() // postpones the others, so it must confirm them
+	f.want(laptop.check("role=admin"), http.StatusForbidden, "")
 	f.revalidateAfter(interval)
 	f.want(tablet.post("/.hydrastore/logout", ""), http.StatusOK, "You are logged out")
 	f.setClaim("groups", []string{"hr"})
