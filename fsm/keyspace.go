@@ -53,6 +53,10 @@ func ErrValueTooLarge(maxBytes int) keyspace.Error { return appdb.ErrValueTooLar
 // leaves other transactions as they are. args are those of the first operation.
 func EncodeStoredValue(tx *fsmpb.Transaction, args []string) { appdb.EncodeStoredValue(tx, args) }
 
+// OverwriteWork returns the work of a transaction that only overwrites a key with a string, without a dry run. It
+// returns false for any other transaction.
+func OverwriteWork(tx *fsmpb.Transaction) (keyspace.Work, bool) { return appdb.OverwriteWork(tx) }
+
 // SessionKeyBytes returns what a session key counts against its application's quota, if its user's id is a UUID.
 func SessionKeyBytes(name string, v keyspace.Value) int64 { return appdb.SessionKeyBytes(name, v) }
 

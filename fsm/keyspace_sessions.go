@@ -175,7 +175,6 @@ func (k sessionKeys) Create(
 func (k sessionKeys) Update(ref appdb.SessionRef, c appdb.Content) {
 	s, slot := k.s, sessionSlot(ref)
 	s.recordTouchAt(slot, false, c.Timer.UsedMS)
-	s.timers.unschedule(slot)
 	isRenamed := s.sessions.at(slot).key != c.Key
 	if isRenamed && !s.isAnonymous(s.sessions.at(slot)) { // with the old key, which this event ends
 		s.emitSessionEvent(slot, Event{Kind: EventKeyRotated})
@@ -183,8 +182,27 @@ func (k sessionKeys) Update(ref appdb.SessionRef, c appdb.Content) {
 	if isRenamed {
 		s.sessions.replaceKey(slot, c.Key)
 	}
+	if k.keepsTTL(s.sessions.at(slot), c) {
+		k.Rewrite(ref, c)
+		return
+	}
+	s.timers.unschedule(slot)
 	k.Rewrite(ref, c)
 	s.timers.schedule(slot)
+}
+
+// keepsTTL reports whether new content leaves a session's place in the heaps as it is.
+func (k sessionKeys) keepsTTL(r *sessionRec, c appdb.Content) bool {
+	x := k.s.sessions.optionalFieldsOf(r)
+	return x.idleMS == c.Timer.TTLMS && x.windowMS == k.touchWindowMS(r, c)
+}
+
+// touchWindowMS returns the touch window that a session has with new content.
+func (k sessionKeys) touchWindowMS(r *sessionRec, c appdb.Content) int64 {
+	if c.HasNewTTL {
+		return k.s.policies.at(r.policy).sessionTouchWindowMS(c.Timer.TTLMS)
+	}
+	return c.Timer.WindowMS
 }
 
 func (k sessionKeys) Rewrite(ref appdb.SessionRef, c appdb.Content) {
@@ -197,15 +215,12 @@ func (k sessionKeys) Rewrite(ref appdb.SessionRef, c appdb.Content) {
 // setContent stores the name, the value, the location and the TTL in a record that is not indexed.
 func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 	s := k.s
-	if c.HasNewTTL {
-		c.Timer.WindowMS = s.policies.at(r.policy).sessionTouchWindowMS(c.Timer.TTLMS)
-	}
 	accessMS := s.sessions.optionalFieldsOf(r).accessMS
 	s.sessions.freeValue(r)
 	setFlag(&r.flags, sessionIdleOverride, c.Timer.TTLMS != 0)
 	s.sessions.setOptionalFields(r, optionalFields{
 		value: s.arena.Put(c.Value), group: s.applications.EnsureGroup(c.Location),
-		name: []byte(c.Name), idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS, accessMS: accessMS,
+		name: []byte(c.Name), idleMS: c.Timer.TTLMS, windowMS: k.touchWindowMS(r, c), accessMS: accessMS,
 	})
 }
 

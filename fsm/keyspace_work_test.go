@@ -107,3 +107,27 @@ func TestRangeRemoval_CostDoesNotGrowWithTheRange(t *testing.T) {
 		t.Errorf("ZREMRANGEBYSCORE would not fit on a million members: %d units, %v", d.Work, d.Err)
 	}
 }
+
+// The log's queues trust the declared work, and apply stops at one and a half times as much.
+func TestOverwriteWork_MatchesApply(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	for _, bytes := range []int{1, 1000, 500_000} {
+		value := noise(1, bytes)
+		for _, op := range []*fsmpb.Operation{operation("setex", "cache", "60", value), overwrite(1, value, "shop/1")} {
+			a.done(op)
+			got, ok := fsm.OverwriteWork(transaction(0, op))
+			if want := a.apply(ofShop(op, 0)).Work; !ok || got < want-want/10 || got > want+want/10 {
+				t.Errorf("%s of %d bytes: got %d, %v; want about %d", op.Name, bytes, got, ok, want)
+			}
+		}
+	}
+	for _, op := range []*fsmpb.Operation{
+		operation("set", "lock", "1", "nx"), operation("set", "k", "1", "get"), operation("set", "k"),
+		operation("incr", "k"), setText(1, "not encoded", "shop/1"),
+	} {
+		if _, ok := fsm.OverwriteWork(transaction(0, op)); ok {
+			t.Errorf("%s %q counts as an overwrite", op.Name, op.Args)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import "github.com/hydrastore/hydrastore/session"
 type Summary struct {
 	// RestoreGeneration is as in Machine.RestoreGeneration.
 	RestoreGeneration uint64
+	FormatLevel       uint32 // as in Machine.FormatLevel
 	// Seeded is true once the default policy is stored.
 	Seeded bool
 	// Migration is as in Machine.MigrationStatus while the cluster is not open, and otherwise has only its phase.
@@ -24,7 +25,7 @@ func (m *Machine) publishSummary() {
 	s := stateOf(m)
 	_, policy := s.policies.find(session.DefaultPolicyName)
 	next := Summary{
-		RestoreGeneration: s.history, Seeded: policy != nil && policy.Version != 0,
+		RestoreGeneration: s.history, FormatLevel: s.level, Seeded: policy != nil && policy.Version != 0,
 		Migration: MigrationStatus{Phase: PhaseOpen}, WallOffset: s.WallOffset,
 	}
 	if !s.migration.isServing() {

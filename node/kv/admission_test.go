@@ -27,13 +27,16 @@ func TestAdmission_BusyApplicationLeavesProcessorToOthersAndItsLogouts(t *testin
 			t.Fatal(err)
 		}
 		kv.HoldQuickSlots(t, conn)
-		for _, command := range [][]string{{"get", "k"}, {"set", "k", "v"}} {
+		for _, command := range [][]string{{"get", "k"}, {"incr", "k"}} {
 			if _, err := nodetest.Exec(s, shop, command[0], command[1:]...); session.CodeOf(err) != session.CodeOverloaded {
 				t.Errorf("%s of the busy application: got %v, want overloaded", command[0], err)
 			}
 			if _, err := nodetest.Exec(s, blog, command[0], command[1:]...); err != nil {
 				t.Errorf("%s of another application: %v", command[0], err)
 			}
+		}
+		if _, err := nodetest.Exec(s, shop, "set", "k", "v"); err != nil {
+			t.Errorf("a plain write of the busy application needs no dry run, but got %v", err)
 		}
 		if reply, err := nodetest.Exec(s, shop, "del", djangoKey); err != nil || reply.Int != 1 {
 			t.Errorf("a logout of the busy application: got %v and %v, want one deleted key", reply, err)

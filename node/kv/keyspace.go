@@ -158,6 +158,10 @@ func (k *authenticatedApp) chooseFirstStep(
 	if !fsm.MayWrite(tx) {
 		return nil, stepConfirm, 0
 	}
+	// Only the save of a session can turn out to be a touch.
+	if work, ok := fsm.OverwriteWork(tx); ok && len(tx.Operations[0].SessionKeys) == 0 {
+		return nil, stepSubmit, work
+	}
 	runner := dryRunner{app: k}
 	defer runner.releaseSlot()
 	d := runner.run(ctx, tx, k.service.log.NowMS())

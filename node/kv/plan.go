@@ -13,10 +13,10 @@ import (
 // plannedCommand is the transactions of one log command.
 type plannedCommand struct {
 	transactions []*fsmpb.Transaction
-	work         keyspace.Work // that their dry runs have measured
+	work         keyspace.Work // measured by their dry runs, or known without one
 }
 
-// planCommand selects the leading transactions of a batch. firstWork is from the dry run of the first. The command ends
+// planCommand selects the leading transactions of a batch. firstWork is the work of the first. The command ends
 // before an expensive transaction, which may turn out to be a read.
 func (k *authenticatedApp) planCommand(
 	ctx context.Context, batch []*fsmpb.Transaction, firstWork keyspace.Work,
@@ -25,6 +25,10 @@ func (k *authenticatedApp) planCommand(
 	defer runner.releaseSlot()
 	n, work := 1, firstWork
 	for ; n < len(batch) && work <= fsm.MaxPipelineWork; n++ {
+		if overwrite, ok := fsm.OverwriteWork(batch[n]); ok {
+			work += overwrite
+			continue
+		}
 		d := runner.runQuick(ctx, batch[n], k.service.log.NowMS())
 		if d.Unfinished || session.CodeOf(d.Err) == session.CodeOverloaded {
 			break

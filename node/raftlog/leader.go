@@ -19,8 +19,9 @@ import (
 type leader struct {
 	log *Log
 
-	epoch atomic.Uint64 // Raft term in which this node leads and keeps the cluster clock; 0 = not the leader
-	kick  chan struct{} // capacity 1: requests an entry that advances time past an overdue deadline
+	epoch    atomic.Uint64 // Raft term in which this node leads and keeps the cluster clock; 0 = not the leader
+	kick     chan struct{} // capacity 1: requests an entry that advances time past an overdue deadline
+	applying chan struct{} // capacity 1: see onApplying
 
 	heartbeats *heartbeatSender
 	pacer      removalPacer  // of removals; used only by tick
@@ -28,7 +29,9 @@ type leader struct {
 }
 
 func newLeader(log *Log) *leader {
-	return &leader{log: log, kick: make(chan struct{}, 1), heartbeats: newHeartbeatSender(log)}
+	return &leader{
+		log: log, kick: make(chan struct{}, 1), applying: make(chan struct{}, 1), heartbeats: newHeartbeatSender(log),
+	}
 }
 
 // run follows leadership changes until ctx is done.
@@ -101,37 +104,66 @@ func (l *leader) commitInitialLeaderTime(ctx context.Context, epoch uint64) bool
 	return false
 }
 
-// proposeLoop is group commit: the batches that arrive while one entry is being committed form the next. A second entry
-// in flight would gain nothing, because Raft sends a follower one message at a time.
+// proposeLoop is group commit: the batches that arrive while one entry is being replicated form the next. That is
+// proposed once the first is committed, so its replication overlaps with the first one's apply. Proposing it earlier
+// would gain nothing, because Raft sends a follower one message at a time. At most two entries are unapplied.
 func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
+	var previous <-chan struct{}
 	for ctx.Err() == nil {
-		if items := l.log.inbox.takeBatchesForNextEntry(); len(items) > 0 {
-			started := time.Now()
-			l.commitEntry(ctx, epoch, items)
-			l.restAfterLongEntry(items[0], time.Since(started))
+		items := l.log.inbox.takeBatchesForNextEntry()
+		if len(items) == 0 {
+			awaitEither(ctx, l.log.inbox.ready, nil)
 			continue
 		}
 		select {
-		case <-l.log.inbox.ready:
-		case <-ctx.Done():
+		case <-l.applying: // of an earlier entry
+		default:
 		}
+		finished := l.proposeEntry(epoch, items)
+		if previous != nil {
+			awaitEither(ctx, previous, nil)
+		}
+		if items[0].load.Work > batching.MaxEntryWork {
+			l.restAfterLongEntry(ctx, items[0].group, finished)
+		} else {
+			awaitEither(ctx, finished, l.applying)
+		}
+		previous = finished
+	}
+}
+
+// awaitEither waits for one of two channels, of which the second may be nil, or for ctx.
+func awaitEither(ctx context.Context, a, b <-chan struct{}) {
+	select {
+	case <-a:
+	case <-b:
+	case <-ctx.Done():
+	}
+}
+
+// onApplying is called before committed entries are applied. If they only advance time, the next entry is merely
+// proposed early.
+func (l *leader) onApplying() {
+	select {
+	case l.applying <- struct{}{}:
+	default:
 	}
 }
 
 // maxRest limits a rest after an entry that was slow for other reasons, such as a stalled disk.
 const maxRest = 250 * time.Millisecond
 
-// restAfterLongEntry holds a group back for as long as its entry took, if that was one command with more work than an
-// entry should have. A request takes the state's lock several times, and would otherwise meet such a command each time.
-func (l *leader) restAfterLongEntry(first *batchSubmission, took time.Duration) {
-	if first.load.Work > batching.MaxEntryWork {
-		l.log.inbox.rest(first.group, min(took, maxRest))
-	}
+// restAfterLongEntry waits for an entry that is one command with more work than an entry should have. It then holds the
+// command's group back for as long as that took. A request takes the state's lock several times, and would otherwise
+// meet such a command each time.
+func (l *leader) restAfterLongEntry(ctx context.Context, group string, finished <-chan struct{}) {
+	started := time.Now()
+	awaitEither(ctx, finished, nil)
+	l.log.inbox.rest(group, min(time.Since(started), maxRest))
 }
 
-// commitEntry proposes one entry and waits for its outcome or for ctx. It completes the batches in either case, once
-// the outcome is known.
-func (l *leader) commitEntry(ctx context.Context, epoch uint64, items []*batchSubmission) {
+// proposeEntry proposes one entry. Once its outcome is known, it completes the batches and closes the channel.
+func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) <-chan struct{} {
 	batches := make([][]byte, len(items))
 	commands := 0
 	for i, it := range items {
@@ -139,27 +171,26 @@ func (l *leader) commitEntry(ctx context.Context, epoch uint64, items []*batchSu
 		it.encoded = nil // the entry holds the data; the submission stays for deduplication
 		commands += it.load.Commands
 	}
+	finished := make(chan struct{})
 	proposal, ok := l.proposeWithLeaderTime(epoch, batches)
 	if !ok {
 		rejectSubmissions(items)
-		return
+		close(finished)
+		return finished
 	}
 	l.requests.Add(1)
 	l.log.metrics.entryCommands.Observe(float64(commands))
 	started := time.Now()
-	select {
-	case <-proposal.Done():
-		l.log.metrics.commitSeconds.Observe(time.Since(started).Seconds())
+	go func() {
+		defer close(finished)
+		select {
+		case <-proposal.Done():
+			l.log.metrics.commitSeconds.Observe(time.Since(started).Seconds())
+		case <-l.log.stopped: // Raft may have stopped without resolving its queue
+		}
 		finishSubmissions(items, proposal.Err())
-	case <-ctx.Done():
-		go func() {
-			select {
-			case <-proposal.Done():
-			case <-l.log.stopped: // Raft may have stopped without resolving its queue
-			}
-			finishSubmissions(items, proposal.Err())
-		}()
-	}
+	}()
+	return finished
 }
 
 // finishSubmissions completes the batches that the state machine has not completed when their proposal finishes. They
@@ -182,7 +213,8 @@ func (l *leader) proposeWithLeaderTime(epoch uint64, batches [][]byte) (*cluster
 	if !ok {
 		return nil, false
 	}
-	return l.log.cluster.Propose(batching.AppendEncodedEntry(nil, l.log.machine.FormatLevel(), now, epoch, batches)), true
+	level := l.log.machine.Summary().FormatLevel // without the lock, which the previous entry's apply may hold
+	return l.log.cluster.Propose(batching.AppendEncodedEntry(nil, level, now, epoch, batches)), true
 }
 
 // leaderTimeMS returns the leader's clock in Unix milliseconds, or false if this node is not the leader in the Raft

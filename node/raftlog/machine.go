@@ -18,6 +18,7 @@ type clusterFSM struct {
 }
 
 func (f *clusterFSM) Apply(entries []cluster.Entry) error {
+	f.log.leader.onApplying()
 	for _, e := range entries {
 		started := time.Now()
 		applied, err := f.fsm.Apply(e.Index, e.Term, e.Data)

@@ -106,6 +106,7 @@ func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error
 	m.Name, m.Label = c.Name, c.Label
 	m.DeadNodeReclaimTime = deadNodeReclaim
 	m.MsgpackUseNewTimeFormat = true
+	m.EnableCompression = false // its messages are small, and compressing one allocates 64 KiB
 	m.RequireNodeNames = false
 	bind, err := c.resolveTCPAddr(ctx, c.BindAddr)
 	if err != nil {

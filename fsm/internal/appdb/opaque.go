@@ -112,3 +112,31 @@ func reveal(v keyspace.Value) keyspace.Value {
 	}
 	return decodeValue(blob)
 }
+
+// OverwriteWork returns the work of a transaction that only overwrites a key with a string, without a dry run. It
+// returns false for any other transaction, and if replicas would have to encode the value of a session key.
+func OverwriteWork(tx *fsmpb.Transaction) (keyspace.Work, bool) {
+	if !isSingleCommand(tx) {
+		return 0, false
+	}
+	op := tx.Operations[0]
+	stored := storedValueOf(tx)
+	valueIndex, isSet := storedValueArgument[op.Name]
+	if !isSet || (len(op.SessionKeys) > 0 && len(stored) == 0) {
+		return 0, false
+	}
+	options := make([]string, len(op.Args))
+	for i, arg := range op.Args {
+		if i != valueIndex {
+			options[i] = string(arg)
+		}
+	}
+	if command := keyspace.Lookup(op.Name); command.CheckArity(options) != nil || !command.Unconditional(options) {
+		return 0, false
+	}
+	work := transactionCost + argumentsCost(op) + lookupCost + loadCost + replyCost
+	if len(stored) == 0 {
+		return work + plainCommitCost, true
+	}
+	return work + sessionLoadCost + sessionCommitCost + 2*keyspace.CopyCost(stored.OriginalLen()), true
+}
