@@ -176,12 +176,25 @@ func (s *soak) faults() []func(restartable *server) {
 		func(*server) { s.pauseLeader() },
 		func(node *server) { node.terminate(); node.start() },
 		func(*server) {
-			transfer := request{method: http.MethodPost, path: "/v1/cluster/leader", key: s.admin}
-			testutil.Eventually(s.t, "a leadership transfer",
-				func() error { return expectOnce(s.nodes[0].api, http.StatusNoContent, transfer) })
+			testutil.Eventually(s.t, "a leadership transfer", s.transferLeadership)
 		},
 		func(*server) { s.abandonConnections() },
 	}
+}
+
+// transferLeadership logs in first, because an admin's changes need a recent login.
+func (s *soak) transferLeadership() error {
+	conn := newHTTPConn(s.nodes[0].api)
+	defer conn.close()
+	issued, err := conn.expect(http.StatusCreated, logIn(adminName, adminPassword))
+	if err != nil {
+		return err
+	}
+	_, err = conn.expect(http.StatusNoContent,
+		request{method: http.MethodPost, path: "/v1/cluster/leader", key: issued.body.Key})
+	_, logoutErr := conn.expect(http.StatusNoContent,
+		request{method: http.MethodDelete, path: "/v1/session", key: issued.body.Key})
+	return errors.Join(err, logoutErr)
 }
 
 // pauseLeader stops the leader's process until the other nodes have acknowledged a write.

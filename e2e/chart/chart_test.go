@@ -26,13 +26,20 @@ const (
 	chartDir    = "../../deploy/helm/hydrastore"
 	image       = "--set=image.repository=registry.example.com/hydrastore"
 	allFeatures = "--values=testdata/all-features.yaml"
+	plaintext   = "--set=tls.plaintext=true"
 )
 
-// manifest has the fields of a ConfigMap and of a StatefulSet that determine a node's configuration.
+// manifest has the fields that determine a node's configuration, and which clients reach it.
 type manifest struct {
 	Kind string
 	Data map[string]string
-	Spec struct{ Template podTemplate }
+	Spec struct {
+		Template podTemplate
+		Ingress  []struct {
+			From  []map[string]any
+			Ports []struct{ Port int }
+		}
+	}
 }
 
 type podTemplate struct {
@@ -43,6 +50,7 @@ type podTemplate struct {
 				Name, Value string
 				ValueFrom   struct {
 					ConfigMapKeyRef struct{ Key string } `yaml:"configMapKeyRef"`
+					SecretKeyRef    struct{ Key string } `yaml:"secretKeyRef"`
 				} `yaml:"valueFrom"`
 			}
 		}
@@ -112,7 +120,9 @@ func secretEntries(t *testing.T, binary string) map[string]string {
 	hydrastore("encryption init encryption.keys")
 	hydrastore("cert ca")
 	hydrastore("cert node sessions")
-	entries := map[string]string{"gossip.keys": hydrastore("cluster key"), "password": rand.Text()}
+	entries := map[string]string{
+		"gossip.keys": hydrastore("cluster key"), "password": rand.Text(), "passphrase": rand.Text(),
+	}
 	for entry, file := range map[string]string{
 		"encryption.keys": "encryption.keys", "ca.crt": "ca.pem", "tls.crt": "sessions.pem", "tls.key": "sessions.key",
 	} {
@@ -141,7 +151,8 @@ func mountFirstPod(t *testing.T, byKind map[string]manifest, secrets map[string]
 		}
 	}
 	for _, v := range pod.Containers[0].Env {
-		environ = append(environ, v.Name+"="+expand.Replace(v.Value)+data[v.ValueFrom.ConfigMapKeyRef.Key])
+		referenced := data[v.ValueFrom.ConfigMapKeyRef.Key] + secrets[v.ValueFrom.SecretKeyRef.Key]
+		environ = append(environ, v.Name+"="+expand.Replace(v.Value)+referenced)
 	}
 	return environ
 }
@@ -155,7 +166,8 @@ func TestChart_IsValidForKubernetesAndHydrastore(t *testing.T) {
 	}
 	secrets := secretEntries(t, binary)
 	for name, flag := range map[string]string{
-		"defaults": image, "all features": allFeatures, "one node": "--set=replicas=1,persistence.enabled=false",
+		"defaults": plaintext, "all features": allFeatures,
+		"one node": plaintext + ",replicas=1,persistence.enabled=false,config.audit.file=-,config.audit.max_size=0",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -177,7 +189,7 @@ func TestChart_IsValidForKubernetesAndHydrastore(t *testing.T) {
 func TestChart_RestartsPodsForSettingsButNotForScaling(t *testing.T) {
 	t.Parallel()
 	pod := func(flag string) podTemplate {
-		_, byKind := render(t, flag)
+		_, byKind := render(t, plaintext, flag)
 		return byKind["StatefulSet"].Spec.Template
 	}
 	one := pod("--set=replicas=1")
@@ -194,13 +206,17 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 	for value, want := range map[string]string{
 		"image.repository=":                             "no image is published",
 		"replicas=2":                                    "replicas",
+		"tls.plaintext=false":                           "tls.plaintext=true",
+		"tls.secret=api-tls":                            "either",
+		"sentinel.enabled=true":                         "Redis port",
+		"serviceMonitor.enabled=true":                   "networkPolicy.admins",
 		"replica=3":                                     "replica",
 		"memory=128Mi":                                  "memory",
 		"applications.shop.framework=express":           "secret",
 		"config.encryption.passphrase=example":          "ConfigMap",
 		"apiKeys.root.secret=a,apiKeys.root.role=admin": "role",
 	} {
-		out, err := helm(t, "template", chartDir, image, "--set="+value).CombinedOutput()
+		out, err := helm(t, "template", chartDir, image, plaintext, "--set="+value).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, %.200s; want an error with %q", value, err, out, want)
 		}
@@ -216,17 +232,52 @@ func TestChart_ServiceMonitorSelectsOneService(t *testing.T) {
 	}
 }
 
-func TestChart_ServiceMonitorFollowsAdminListener(t *testing.T) {
+func TestChart_NetworkPolicyAdmitsOnlyListedPods(t *testing.T) {
 	t.Parallel()
-	for listen, wanted := range map[string][]string{
-		"":             {"- port: api\n"},
-		"0.0.0.0:8705": {"- port: admin\n", "{name: admin, port: 8705}"},
+	// Each rule is the number of its sources, and its ports. The first is for the nodes, the second for admins.
+	for want, flags := range map[string][]string{
+		"1[] 1[{8704}] 1[{8700}]":                {plaintext},
+		"1[] 1[{8704}]":                          {plaintext, "--set-json=networkPolicy.clients=[]"},
+		"1[] 2[{8704}] 1[{8700} {8703} {26379}]": {allFeatures},
 	} {
-		text, _ := render(t, allFeatures, "--set=serviceMonitor.enabled=true", "--set=config.api.admin_listen="+listen)
-		for _, want := range wanted {
-			if !strings.Contains(text, want) {
-				t.Errorf("with api.admin_listen %q: want %q in:\n%s", listen, want, text)
-			}
+		_, byKind := render(t, flags...)
+		var rules []string
+		for _, rule := range byKind["NetworkPolicy"].Spec.Ingress {
+			rules = append(rules, fmt.Sprintf("%d%v", len(rule.From), rule.Ports))
+		}
+		if got := strings.Join(rules, " "); got != want {
+			t.Errorf("%v: got the rules %s, want %s", flags, got, want)
+		}
+	}
+}
+
+func TestChart_OpensRedisPortOnlyForApplications(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]bool{
+		"replicas=3": false, "applications.shop.secret=shop-key": true, "redis.alwaysOpen=true": true,
+	} {
+		if text, _ := render(t, plaintext, "--set="+value); strings.Contains(text, "8703") != want {
+			t.Errorf("%s: got the Redis port: %v, want %v", value, !want, want)
+		}
+	}
+}
+
+func TestChart_KeepsAdminPortInsideKubernetes(t *testing.T) {
+	t.Parallel()
+	text, byKind := render(t, allFeatures, "--set=serviceMonitor.enabled=true")
+	for document := range strings.SplitSeq(text, "\n---\n") {
+		if strings.Contains(document, "type: LoadBalancer") && strings.Contains(document, "8704") {
+			t.Errorf("a load balancer has the admin port:\n%s", document)
+		}
+	}
+	for _, want := range []string{"type: LoadBalancer", "- port: admin\n", "HYDRASTORE_ENCRYPTION_PASSPHRASE"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("want %q in the manifests", want)
+		}
+	}
+	for _, want := range []string{"admin_listen: :8704", "file: /var/lib/hydrastore/audit.log"} {
+		if config := byKind["ConfigMap"].Data["hydrastore.yaml"]; !strings.Contains(config, want) {
+			t.Errorf("want %q in:\n%s", want, config)
 		}
 	}
 }

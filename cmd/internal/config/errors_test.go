@@ -37,6 +37,11 @@ func TestLoad_Errors(t *testing.T) {
 			yaml: "clutser: {name: x}",
 			want: []string{":1: clutser: there is no such setting; did you mean cluster?"},
 		},
+		{
+			name: "no kinds of events",
+			yaml: "webhook: {url: 'https://example.com/', events: []}",
+			want: []string{"webhook.events: is empty"},
+		},
 		{name: "nothing near", yaml: "frobnicate: 1", want: []string{":1: frobnicate: there is no such setting"}},
 		{name: "dotted key", yaml: "api.listen: :1", want: []string{":1: api.listen: write it as a section"}},
 		{name: "several at once", yaml: "api: {x1: 1}\npeer: {yy: 2}\n", want: []string{":1: api.x1", ":2: peer.yy"}},

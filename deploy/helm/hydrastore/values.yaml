@@ -33,14 +33,33 @@ keysSecret: hydrastore-keys
 # needs none.
 adminSecret: ""
 
+# An existing Secret whose entry "passphrase" becomes encryption.passphrase. Second factors and sealed attributes need it.
+passphraseSecret: ""
+
 tls:
-  # An existing Secret with tls.crt and tls.key for the API, Redis and Sentinel ports. Default: plaintext.
+  # An existing Secret with tls.crt and tls.key for the API, admin, Redis and Sentinel ports. Required, unless plaintext
+  # is true.
   secret: ""
+  # true lets clients send passwords and keys unencrypted. Set it only if a service mesh encrypts them, or for a trial.
+  plaintext: false
   # The entry of that Secret that the backup job and `helm test` trust. "" uses the image's public CAs.
   caEntry: ca.crt
   # An existing Secret with ca.crt, tls.crt and tls.key with which the nodes authenticate each other. Default: they use
   # the gossip key. Traffic between nodes is always encrypted.
   peerSecret: ""
+
+# Which pods may connect to the nodes, as the "from" of a NetworkPolicy. An empty list admits none. The nodes, the backup
+# job and the test are always admitted. The cluster's network plugin must enforce network policies.
+networkPolicy:
+  enabled: true
+  # To the API, Redis and Sentinel ports. Default: the pods of this namespace. Add your ingress controller.
+  clients: [{podSelector: {}}]
+  # To the admin port: the console, /metrics, and requests that need the role readonly, helpdesk, backup or admin.
+  admins: []
+
+redis:
+  # Opens the Redis port even if no application is declared below, for those that `hydrastore app add` creates.
+  alwaysOpen: false
 
 # Applications on the Redis port, by name. "secret" names an existing Secret whose entry "key" holds the key. The other
 # fields are those of docs/declared-accounts.md.
@@ -69,12 +88,13 @@ backup:
   revokedKeys: []
 
 serviceMonitor:
-  # Requires the Prometheus operator.
+  # Requires the Prometheus operator, and its Prometheus in networkPolicy.admins.
   enabled: false
   interval: 15s
   labels: {}
 
 service:
+  # NodePort and LoadBalancer add a second Service, NAME-external, which lacks the admin port.
   type: ClusterIP
   annotations: {}
 
@@ -86,9 +106,10 @@ spread:
 
 # Further settings of docs/configuration.md. The chart overrides addresses, key files and cluster membership.
 config:
+  # The history of users and sessions is read from this file, which is on the node's volume.
   audit:
-    file: "-"
-    nodes: leader
+    file: /var/lib/hydrastore/audit.log
+    max_size: 512MiB
 
 # Seconds for which a stopping node keeps serving, so that Kubernetes can remove it from the Service.
 drainSeconds: 5

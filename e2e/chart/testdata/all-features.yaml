@@ -3,6 +3,9 @@ replicas: 5
 memory: 1536Mi
 persistence: {storageClass: fast}
 adminSecret: admin
+passphraseSecret: passphrase
+networkPolicy:
+  admins: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 tls: {secret: api-tls, peerSecret: peer-tls}
 applications:
   shop:

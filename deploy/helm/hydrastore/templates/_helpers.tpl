@@ -62,14 +62,14 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end -}}
 
-{{/* A container that runs the CLI against the client Service. Append to its env. Its pod needs hydrastore.caVolume. */}}
+{{/* A container that runs the CLI against the admin port. Append to its env. Its pod needs hydrastore.caVolume. */}}
 {{- define "hydrastore.clientContainer" -}}
 {{ include "hydrastore.container" . }}
 resources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 256Mi}
 env:
-  - {name: HYDRASTORE_ADDRESS, value: "{{ include "hydrastore.scheme" . }}://{{ include "hydrastore.host" . }}:8700"}
+  - {name: HYDRASTORE_ADDRESS, value: "{{ include "hydrastore.scheme" . }}://{{ include "hydrastore.host" . }}:8704"}
   {{- if and .Values.tls.secret .Values.tls.caEntry }}
   - {name: HYDRASTORE_CA_FILE, value: /etc/hydrastore-ca/ca.crt}
   {{- end }}
@@ -108,6 +108,7 @@ env:
 node: {data_dir: /var/lib/hydrastore}
 api:
   listen: ":8700"
+  admin_listen: ":8704"
   drain_delay: {{ .Values.drainSeconds }}s
   {{- if .Values.tls.secret }}
   tls: {cert_file: /etc/hydrastore/tls/tls.crt, key_file: /etc/hydrastore/tls/tls.key}
@@ -123,11 +124,13 @@ peer:
 gossip: {listen: ":8702", keys_file: /etc/hydrastore/gossip.keys}
 cluster: {leave_on_shutdown: true}
 encryption: {keys_file: /etc/hydrastore/encryption.keys}
+{{- if include "hydrastore.servesRedis" . }}
 protocols:
   redis: {listen: ":8703"}
   {{- if .Values.sentinel.enabled }}
   sentinel: {listen: ":26379", master_name: {{ .Values.sentinel.masterName | quote }}}
   {{- end }}
+{{- end }}
 {{- range $setting, $accounts := include "hydrastore.accounts" . | fromYaml }}
 {{- if $accounts }}
 {{ $setting }}:
@@ -144,14 +147,35 @@ protocols:
 {{- range $section, $names := dict "encryption" (list "keys" "passphrase" "previous_passphrases") "gossip" (list "keys") }}
 {{- range $names }}
 {{- if hasKey (get $.Values.config $section | default dict) . }}
-{{- fail (printf "config.%s.%s would be stored in a ConfigMap: use keysSecret, or a Secret in extraEnv" $section .) }}
+{{- fail (printf "config.%s.%s would be stored in a ConfigMap: use keysSecret, passphraseSecret or extraEnv" $section .) }}
 {{- end }}
 {{- end }}
 {{- end -}}
 {{- mergeOverwrite (deepCopy .Values.config) (include "hydrastore.ownSettings" . | fromYaml) | toYaml -}}
 {{- end -}}
 
-{{/* The port of config.api.admin_listen, or nothing. If there is one, the nodes serve /metrics only there. */}}
-{{- define "hydrastore.adminPort" -}}
-{{- dig "api" "admin_listen" "" .Values.config | splitList ":" | last -}}
+{{/* "true" if the nodes serve the Redis port, or nothing. */}}
+{{- define "hydrastore.servesRedis" -}}
+{{ if or .Values.applications .Values.redis.alwaysOpen }}true{{ end }}
+{{- end -}}
+
+{{/* Rejects combinations of values that would be unsafe, or would not work. */}}
+{{- define "hydrastore.validate" -}}
+{{- if eq (empty .Values.tls.secret) (not .Values.tls.plaintext) }}
+{{- fail "set either tls.secret, or tls.plaintext=true to let clients send passwords and keys unencrypted" }}
+{{- end }}
+{{- if and .Values.sentinel.enabled (not (include "hydrastore.servesRedis" .)) }}
+{{- fail "sentinel.enabled needs the Redis port: declare applications, or set redis.alwaysOpen" }}
+{{- end }}
+{{- if and .Values.serviceMonitor.enabled .Values.networkPolicy.enabled (not .Values.networkPolicy.admins) }}
+{{- fail "serviceMonitor.enabled needs Prometheus in networkPolicy.admins, because the admin port serves /metrics" }}
+{{- end }}
+{{- end -}}
+
+{{/* The ports of a Service for clients. */}}
+{{- define "hydrastore.clientPorts" -}}
+- {name: api, port: 8700, targetPort: api}
+{{- if include "hydrastore.servesRedis" . }}
+- {name: redis, port: 8703, targetPort: redis}
+{{- end }}
 {{- end -}}

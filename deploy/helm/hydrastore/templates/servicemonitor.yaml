@@ -12,7 +12,7 @@ spec:
       app.kubernetes.io/instance: {{ .Release.Name | quote }}
       app.kubernetes.io/component: peers
   endpoints:
-    - port: {{ if include "hydrastore.adminPort" . }}admin{{ else }}api{{ end }}
+    - port: admin
       interval: {{ .Values.serviceMonitor.interval }}
       scheme: {{ include "hydrastore.scheme" . }}
       {{- if .Values.tls.secret }}

@@ -1,3 +1,4 @@
+{{- include "hydrastore.validate" . }}
 {{- $name := include "hydrastore.name" . }}
 {{- $scheme := include "hydrastore.scheme" . | upper }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
@@ -60,6 +61,10 @@ spec:
             {{- if .Values.adminSecret }}
             - {name: HYDRASTORE_ADMIN_PASSWORD_FILE, value: /etc/hydrastore/admin-password}
             {{- end }}
+            {{- with .Values.passphraseSecret }}
+            - name: HYDRASTORE_ENCRYPTION_PASSPHRASE
+              valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: passphrase}}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -68,7 +73,10 @@ spec:
             - {name: peer, containerPort: 8701}
             - {name: gossip-tcp, containerPort: 8702}
             - {name: gossip-udp, containerPort: 8702, protocol: UDP}
+            - {name: admin, containerPort: 8704}
+            {{- if include "hydrastore.servesRedis" . }}
             - {name: redis, containerPort: 8703}
+            {{- end }}
             {{- if .Values.sentinel.enabled }}
             - {name: sentinel, containerPort: 26379}
             {{- end }}
