@@ -2239,7 +2239,8 @@ components:
         roles:
           type: array
           items: {$ref: "#/components/schemas/Role"}
-          description: "The roles of the delegate, which the parent's must include. Omitted: the parent's. Empty: `user`."
+          description: |
+            The roles of the delegate, which the parent's must include. Omitted: the parent's. Empty: `user`.
     Event:
       type: object
       description: The data of an event of `GET /v1/events`. Members that do not apply are omitted.

@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// IssueSetupLink returns a link that allows the steps for contract.SetupLinkLifetime, and invalidates the user's earlier
-// one. It adds the step SecondFactor if the user could not log in without it. It requires role admin. Errors:
+// IssueSetupLink returns a link that allows the steps for contract.SetupLinkLifetime, and invalidates the user's
+// earlier one. It adds the step SecondFactor if the user could not log in without it. It requires role admin. Errors:
 // CodeNotFound (the user has no account, and needs one), CodeConflict (the user has a second factor, or the node has no
 // login pages), CodeForbidden (the user is disabled, or the cluster has no seal key for a second factor).
 func (s *UserService) IssueSetupLink(

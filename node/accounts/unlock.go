@@ -12,8 +12,9 @@ import (
 
 // Unlock resets the failed password attempts of a user or of a client address, so that throttled logins are accepted
 // again at once. w must name exactly one of the two (otherwise CodeInvalid). It returns the number of counters reset
-// and requires contract.ScopeRevoke. A caller who is no admin cannot unlock a privileged user (CodeForbidden), can unlock
-// any other once in contract.UnlockInterval (CodeThrottled), and by address resets only the counters that users share.
+// and requires contract.ScopeRevoke. A caller who is no admin cannot unlock a privileged user (CodeForbidden), can
+// unlock any other once in contract.UnlockInterval (CodeThrottled), and by address resets only the counters that users
+// share.
 func (s *UserService) Unlock(
 	ctx context.Context, c contract.Call, w session.UnlockRequest,
 ) (session.UnlockResult, error) {

@@ -93,7 +93,8 @@ func TestService_RevokesNoPrivilegedSessionByIdentity(t *testing.T) {
 	identity := session.ProviderIdentity{Issuer: "https://id.example.com", Subject: "1"}
 	grant := session.ProviderGrant{Roles: []session.Role{session.RoleAdmin}, ValidFor: time.Hour}
 	admin := f.callOf(s.Login(ctx, f.from, session.Login{
-		User: "corp.ada", Identity: &identity, Provider: &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: time.Hour},
+		User: "corp.ada", Identity: &identity,
+		Provider: &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: time.Hour},
 	}))
 	ofService := f.callOf(s.Login(ctx, service, session.Login{User: "ada", Trusted: true, Identity: &identity}))
 
@@ -114,7 +115,8 @@ func TestAdmin_ChangesNeedRecentLogin(t *testing.T) {
 	admin := contract.Call{Key: s.AddUser(t, "ada", factorPassword, session.RoleAdmin)}
 	_, err := s.PatchPolicy(ctx, admin, session.DefaultPolicyName, session.PolicyChange{PermanentAllowed: new(true)})
 	f.want("a change after the login", err, nil)
-	program := f.callOf(s.Login(ctx, contract.Call{}, session.Login{User: "ada", Password: factorPassword, Permanent: true}))
+	program := f.callOf(s.Login(ctx, contract.Call{},
+		session.Login{User: "ada", Password: factorPassword, Permanent: true}))
 	addUser := func(by contract.Call, name string) error {
 		_, err := s.CreateUser(ctx, by, session.NewUser{Name: name})
 		return err

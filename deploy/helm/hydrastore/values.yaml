@@ -33,7 +33,8 @@ keysSecret: hydrastore-keys
 # needs none.
 adminSecret: ""
 
-# An existing Secret whose entry "passphrase" becomes encryption.passphrase. Second factors and sealed attributes need it.
+# An existing Secret whose entry "passphrase" becomes encryption.passphrase. Second factors and sealed attributes need
+# it.
 passphraseSecret: ""
 
 tls:
@@ -48,8 +49,8 @@ tls:
   # the gossip key. Traffic between nodes is always encrypted.
   peerSecret: ""
 
-# Which pods may connect to the nodes, as the "from" of a NetworkPolicy. An empty list admits none. The nodes, the backup
-# job and the test are always admitted. The cluster's network plugin must enforce network policies.
+# Which pods may connect to the nodes, as the "from" of a NetworkPolicy. An empty list admits none. The nodes, the
+# backup job and the test are always admitted. The cluster's network plugin must enforce network policies.
 networkPolicy:
   enabled: true
   # To the API, Redis and Sentinel ports. Default: the pods of this namespace. Add your ingress controller.

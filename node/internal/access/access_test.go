@@ -98,7 +98,8 @@ func TestEmptyList_SelectsNothing(t *testing.T) {
 	if err != nil || !slices.Equal(checked.Roles, []session.Role{session.RoleUser}) {
 		t.Errorf("a delegation of no roles: got %v, %v", checked.Roles, err)
 	}
-	revoked, err := f.service.RevokeUserSessions(t.Context(), parent, "desk", session.UserSessionFilter{Numbers: []uint64{}})
+	revoked, err := f.service.RevokeUserSessions(t.Context(), parent, "desk",
+		session.UserSessionFilter{Numbers: []uint64{}})
 	if err != nil || revoked.Count != 0 {
 		t.Errorf("a revocation of no numbers: got %d, %v", revoked.Count, err)
 	}
