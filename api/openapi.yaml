@@ -148,7 +148,8 @@ paths:
       summary: Revoke all sessions that match a filter
       description: |
         Revokes exactly the sessions that a list with the same filters would return at one point in time, and responds
-        when all are revoked. Requires either at least one filter or `all=true`.
+        when all are revoked. Requires either at least one filter or `all=true`. A filter that names only a user also
+        revokes that user's site keys.
       parameters:
         - $ref: "#/components/parameters/FilterUser"
         - $ref: "#/components/parameters/FilterUserPrefix"
@@ -687,7 +688,7 @@ paths:
       description: |
         For the user and role `admin`, and for role `helpdesk` if the user has no role other than `user`.
         Atomically revokes all sessions that the list returns, and node-local sessions of other
-        nodes. `permanent=true` revokes the permanent sessions instead.
+        nodes. `permanent=true` revokes the permanent sessions instead. Both forms revoke site keys.
       parameters:
         - $ref: "#/components/parameters/FilterPermanent"
         - name: except

@@ -89,9 +89,23 @@ func TestSiteKey_NeedsRecentLoginAndRegisteredSite(t *testing.T) {
 
 func TestSiteKey_EndsWithRevocation(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]*session.UserChange{
-		"log out everywhere else": nil, "new password": {Password: new("another long password")},
-		"disabled": {Disabled: new(true)},
+	update := func(change session.UserChange) func(*browser) error {
+		return func(b *browser) error {
+			_, err := b.service.UpdateUser(b.t.Context(), operator, "ada", change)
+			return err
+		}
+	}
+	for name, revoke := range map[string]func(*browser) error{
+		"new password": update(session.UserChange{Password: new("another long password")}),
+		"disabled":     update(session.UserChange{Disabled: new(true)}),
+		"log out everywhere else": func(b *browser) error {
+			b.post(devicesPage, url.Values{"others": {""}})
+			return nil
+		},
+		"revocation by filter": func(b *browser) error {
+			_, err := b.service.RevokeSessions(b.t.Context(), operator, session.Filter{User: "ada"})
+			return err
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -99,9 +113,7 @@ func TestSiteKey_EndsWithRevocation(t *testing.T) {
 			key := b.createKey("pr-1.preview.example")
 			const check = "https://pr-1.preview.example/v1/forward-auth"
 			b.checkBasic(check, key).want(t, http.StatusNoContent)
-			if change == nil {
-				b.post(devicesPage, url.Values{"others": {""}})
-			} else if _, err := b.service.UpdateUser(t.Context(), operator, "ada", *change); err != nil {
+			if err := revoke(b); err != nil {
 				t.Fatal(err)
 			}
 			b.checkBasic(check, key).want(t, http.StatusUnauthorized)

@@ -12,9 +12,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// RevokeSessions revokes exactly the sessions that ListSessions would return for f at one read index. Those of other
-// users require contract.ScopeRevoke. It revokes in batches and returns their count when all are done. A failure after
-// the first batch is reported by ErrPartlyRevoked.
+// RevokeSessions revokes the sessions that ListSessions would return for f at one read index, and also the site
+// keys if f names only a user. Those of other users require contract.ScopeRevoke. It revokes in batches and returns
+// their count when all are done. A failure after the first batch is reported by ErrPartlyRevoked.
 func (s *RevocationService) RevokeSessions(
 	ctx context.Context, c contract.Call, f session.Filter,
 ) (session.RevokeResult, error) {
@@ -35,7 +35,19 @@ func (s *RevocationService) RevokeSessions(
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
+	if f.User != "" && f == (session.Filter{User: f.User}) {
+		keys, _, err := s.selectIDs(ctx, session.Filter{User: f.User, Permanent: true}, session.ID{}, isSiteKey)
+		if err != nil {
+			return session.RevokeResult{}, err
+		}
+		ids = append(ids, keys...)
+	}
 	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForRead(c, p.ReadPoint()))
+}
+
+func isSiteKey(r fsm.SessionRecord) bool {
+	_, found := r.Audience.KeySite()
+	return found
 }
 
 // RevokeSession revokes a session by id. It is for the session's user and callers with contract.ScopeRevoke; for others
@@ -58,7 +70,8 @@ func (s *RevocationService) RevokeSession(
 }
 
 // RevokeUserSessions revokes all non-permanent or all permanent sessions of a user in one log entry, or the sessions in
-// which.Numbers. It returns their count. It is for that user and callers with contract.ScopeRevoke.
+// which.Numbers. Site keys are among both kinds. It returns their count. It is for that user and callers with
+// contract.ScopeRevoke.
 func (s *RevocationService) RevokeUserSessions(
 	ctx context.Context, c contract.Call, user string, which session.UserSessionFilter,
 ) (session.RevokeResult, error) {
