@@ -66,7 +66,7 @@ func TestDocs_SecurityTablesAreComplete(t *testing.T) {
 		case strings.HasPrefix(id, "C"):
 			sheet++
 		}
-		if !strings.Contains(" H A HA O – ", " "+who+" ") {
+		if !strings.Contains(" H A HA HO O – ", " "+who+" ") {
 			t.Errorf("%s: %q is not a valid responsible party", id, who)
 		}
 		if strings.Contains(who, "H") && !testName.MatchString(how) && !strings.Contains(how, "as 7.") {
