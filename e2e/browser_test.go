@@ -50,6 +50,16 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
+// setValue fills in a field. It retries, because Chromium discards the IDs of nodes when a page finishes loading.
+func (b *browser) setValue(selector, text string) {
+	b.t.Helper()
+	testutil.Eventually(b.t, "a value in "+selector, func() error {
+		ctx, stop := context.WithTimeout(b.ctx, 5*time.Second)
+		defer stop()
+		return chromedp.Do(ctx, chromedp.SetValue(chromedp.CSS(selector), text))
+	})
+}
+
 // wantPage waits until the browser shows the page at address and its text contains part.
 func (b *browser) wantPage(address, part string) {
 	b.t.Helper()

@@ -280,7 +280,7 @@ func TestConsole_ManageUsersAndApplications(t *testing.T) {
 	t.Parallel()
 	d, host := startConsole(t)
 	b, page := startBrowser(t), host+console.Path
-	enter := func(field, text string) { b.do(chromedp.SetValue(chromedp.CSS("#field-"+field), text)) }
+	enter := func(field, text string) { b.setValue("#field-"+field, text) }
 	b.do(chromedp.Navigate(host))
 	b.logIn("root", servicePassword)
 	b.wantPage(page, "Who is logged in")
