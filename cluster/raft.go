@@ -87,7 +87,8 @@ func (c *Cluster) newRaft(rc *raft.Config) (r *raft.Raft, err error) {
 			err = storage.NewDamagedError(c.cfg.Dir, fmt.Errorf("read the snapshot and the log after it: %v", cause))
 		}
 	}()
-	log := c.transport.WithParallelAppend(meteredLog{c.store.LogStore(), &c.appending})
+	limited := readAheadLimit{LogStore: c.store.LogStore(), closed: c.ctx, applied: c.applied, commitIndex: c.CommitIndex}
+	log := c.transport.WithParallelAppend(meteredLog{limited, &c.appending})
 	return raft.NewRaft(rc, c.fsm, log, c.store.StableStore(), c.store.SnapshotStore(), c.transport)
 }
 

@@ -299,7 +299,7 @@ func (p *Program) userEnableDisableCommand(verb string, disabled bool, shortHelp
 func (p *Program) userRenameCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rename NAME NEW-NAME", Short: "Rename a user", Args: cobra.ExactArgs(2),
-		Long:              "Renames a user. Sessions, API keys, roles and the password are kept. A user of " +
+		Long: "Renames a user. Sessions, API keys, roles and the password are kept. A user of " +
 			"an identity provider must log in again.",
 		ValidArgsFunction: p.completeName(userNames),
 	}
