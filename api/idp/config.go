@@ -155,7 +155,7 @@ func (c *LoginConfig) validateAdmission() error {
 type Config struct {
 	Issuers []Issuer
 	TLS     *tls.Config      // for connections to providers; nil = system roots
-	Timeout time.Duration    // of the requests for which a user waits. Default 3 s, below the request timeout
+	Timeout time.Duration    // of all requests for one page. Default 12 s, below the 15 s of the supplied proxies
 	Now     func() time.Time // Default time.Now
 	Logger  *slog.Logger     // Default slog.Default()
 	// ReportRejection records a rejected login in the audit log, and must not block. Default: none is recorded.
@@ -172,7 +172,7 @@ type Config struct {
 
 // The defaults of Config.
 const (
-	DefaultTimeout              = 3 * time.Second
+	DefaultTimeout              = 12 * time.Second
 	DefaultRefreshTimeout       = time.Minute
 	DefaultRevalidationInterval = 5 * time.Minute
 	DefaultMaxOutage            = 4 * time.Hour

@@ -1,11 +1,13 @@
 package idp
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"golang.org/x/oauth2"
@@ -50,15 +52,23 @@ func (e *tokenError) Error() string {
 
 func (e *tokenError) Unwrap() error { return e.kind }
 
+// isBare reports whether the response looks like a refusal, but does not say what it refuses.
+func (e *tokenError) isBare() bool { return errors.Is(e.kind, errRefused) && e.code == "" }
+
+// tokenRefusals are the descriptions with which Gitea 1.25 refuses an expired or replaced refresh token. Their code is
+// unauthorized_client, as for a wrong secret.
+var tokenRefusals = []string{"unable to parse refresh token", "token was already used"}
+
 // classifyTokenError finds the kind of an error response. Few providers keep to invalid_grant for a refusal: Dex sends
 // invalid_request, Entra ID interaction_required, and Glewlwyd an empty body. So every rejection is a refusal, unless
 // it is about the client, is temporary, or comes from a gateway in front of the provider.
 func classifyTokenError(r *oauth2.RetrieveError) *tokenError {
 	e := &tokenError{status: r.Response.StatusCode, code: r.ErrorCode}
-	switch e.code {
-	case "invalid_grant":
+	if e.code == "invalid_grant" || slices.Contains(tokenRefusals, r.ErrorDescription) {
 		e.kind = errRefused
 		return e
+	}
+	switch e.code {
 	case "invalid_client", "unauthorized_client", "unsupported_grant_type", "invalid_scope":
 		e.kind = errClientRejected
 		return e
@@ -93,13 +103,25 @@ type userInfoTransport struct{ transport boundedTransport }
 func (t userInfoTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	b := t.transport.fetch(r)
 	switch {
-	case b.err != nil || b.status == http.StatusOK:
+	case b.err != nil:
+	case b.status == http.StatusOK:
+		if isHTML(b.header) && !json.Valid(b.body) && t.requiresToken(r) {
+			b.err = fmt.Errorf("%w with a page in place of the claims", errRefused)
+		}
 	case refusesAccessToken(b):
 		b.err = fmt.Errorf("%w with status %d", errRefused, b.status)
 	default:
 		b.err = fmt.Errorf("status %d", b.status)
 	}
 	return b.toHTTP(r)
+}
+
+// requiresToken reports whether the endpoint rejects r without its token. If so, a page in response to r is about the
+// user, like Gitea's for a disabled one. A gateway's maintenance page is the same for all requests.
+func (t userInfoTransport) requiresToken(r *http.Request) bool {
+	anonymous := r.Clone(r.Context())
+	anonymous.Header.Del("Authorization")
+	return t.transport.fetch(anonymous).status == http.StatusUnauthorized
 }
 
 // refusesAccessToken reports whether a response rejects the user of a new access token (RFC 6750, section 3.1).

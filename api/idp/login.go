@@ -202,9 +202,9 @@ func (c *Client) Finish(
 	case code != "":
 		return login, a.returnTo, c.reportUnavailable(fmt.Errorf("the provider returned the error %.32q", code))
 	}
-	waiting, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
 	defer cancel()
-	release, err := c.provider.redemptions.Acquire(waiting, clientnet.Subnet(r.Call.Address).String())
+	release, err := c.provider.redemptions.Acquire(ctx, clientnet.Subnet(r.Call.Address).String())
 	if err != nil {
 		return login, a.returnTo, c.reportUnavailable(err)
 	}
@@ -237,7 +237,7 @@ type authentication struct {
 // errCodeRefused means that an authorization code is wrong, used or expired.
 var errCodeRefused = errors.New("the provider refused the code")
 
-// redeemCode exchanges an authorization code for the user's tokens and claims.
+// redeemCode exchanges an authorization code for the user's tokens and claims. ctx must have a deadline.
 func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (auth authentication, err error) {
 	metadata, err := c.provider.cachedMetadata()
 	if err != nil {
@@ -254,13 +254,11 @@ func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (au
 	if auth.idToken.text("nonce") != a.nonce || subject == "" || len(subject) > contract.MaxIdentityBytes {
 		return auth, errors.New("the ID token is missing, has no valid sub, or belongs to another login (nonce)")
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
-	defer cancel()
 	userInfo, err := c.userInfoClaims(ctx, metadata, response, subject)
 	if err != nil {
 		return auth, err
 	}
-	auth.tokens = sessionTokens{Subject: subject, RefreshToken: response.RefreshToken}
+	auth.tokens = sessionTokens{Subject: subject, RefreshToken: response.RefreshToken, RedirectURI: a.redirectURI}
 	c.acceptIDToken(&auth.tokens, response, auth.idToken)
 	auth.profile = c.currentProfile(&auth.tokens, userInfo)
 	return auth, nil
@@ -269,8 +267,7 @@ func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (au
 func (c *Client) requestTokens(
 	ctx context.Context, metadata *oidc.Provider, a openAttempt, code string,
 ) (*oauth2.Token, error) {
-	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, c.provider.uncached), c.provider.config.Timeout)
-	defer cancel()
+	ctx = oidc.ClientContext(ctx, c.provider.uncached)
 	response, err := c.oauthConfig(metadata, a.redirectURI).Exchange(ctx, code, oauth2.VerifierOption(a.verifier))
 	if err == nil {
 		return response, nil

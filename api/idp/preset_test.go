@@ -2,7 +2,6 @@ package idp_test
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -12,43 +11,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
 )
 
-// needsOfflineAccess is a provider that issues refresh tokens only for that scope.
-func needsOfflineAccess(request url.Values) (code string, offline bool) {
-	return "", strings.Contains(request.Get("scope"), "offline_access")
-}
-
-// replays makes the fake behave as each product's documentation describes. No test contacts these products.
-var replays = map[string]func(*idptest.Behaviour){
-	"google": func(b *idptest.Behaviour) {
-		b.Claims["hd"], b.Claims["groups"], b.Claims["preferred_username"] = "example.org", nil, nil
-		b.IDTokenClaims, b.KeepRefreshToken = map[string]any{"auth_time": nil}, true
-		b.Discovery = map[string]any{"end_session_endpoint": nil}
-		b.Authorization = func(request url.Values) (string, bool) {
-			if _, offline := needsOfflineAccess(request); offline {
-				return "invalid_scope", false
-			}
-			return "", request.Get("access_type") == "offline" && strings.Contains(request.Get("prompt"), "consent")
-		}
-	},
-	"entra": func(b *idptest.Behaviour) {
-		b.Claims["email_verified"], b.Claims["groups"] = nil, append(objectIDs(199), "finance")
-		b.IDTokenClaims = map[string]any{"xms_edov": true}
-		b.UserInfoClaims = map[string]any{"groups": nil, "preferred_username": nil}
-		b.Discovery, b.Authorization = map[string]any{"revocation_endpoint": nil}, needsOfflineAccess
-	},
-	"okta": func(b *idptest.Behaviour) {
-		b.IDTokenClaims, b.Authorization = map[string]any{"groups": nil, "email_verified": nil}, needsOfflineAccess
-	},
-	"auth0": func(b *idptest.Behaviour) {
-		b.Claims["groups"], b.Claims["preferred_username"], b.Authorization = nil, nil, needsOfflineAccess
-	},
-	"keycloak": func(*idptest.Behaviour) {},
-	"dex": func(b *idptest.Behaviour) {
-		b.IDTokenClaims, b.OneRefreshToken, b.Authorization = map[string]any{"auth_time": nil}, true, needsOfflineAccess
-		b.Discovery = map[string]any{"revocation_endpoint": nil, "end_session_endpoint": nil}
-	},
-}
-
 func newReplay(t *testing.T, name string, changes ...func(*idp.LoginConfig)) *fixture {
 	t.Helper()
 	preset, err := idp.PresetLoginConfig(name)
@@ -57,7 +19,7 @@ func newReplay(t *testing.T, name string, changes ...func(*idp.LoginConfig)) *fi
 	}
 	withPreset := func(c *idp.LoginConfig) { c.Preset, c.Dialect = name, preset.Dialect }
 	f := newFixture(t, append(changes, withPreset)...)
-	f.provider.Change(replays[name])
+	f.provider.Change(idptest.Replays[name])
 	return f
 }
 
@@ -130,7 +92,8 @@ func TestProbe_SaysWhatWillNotWork(t *testing.T) {
 		"warning: auth_time":           discovery("claims_supported", []string{"sub"}),
 		"warning: the scope email":     discovery("scopes_supported", []string{"profile"}),
 		"warning: no refresh tokens":   discovery("grant_types_supported", []string{"authorization_code"}),
-		"warning: cannot tell": func(b *idptest.Behaviour) {
+		"warning: cannot tell":         func(b *idptest.Behaviour) { b.BareRefreshError = true },
+		"error: unauthorized_client": func(b *idptest.Behaviour) {
 			b.Responses = map[string]idptest.Response{"/token": {Status: 400, Body: `{"error":"unauthorized_client"}`}}
 		},
 		"warning: set preset: dex": func(b *idptest.Behaviour) {

@@ -81,11 +81,9 @@ func (c *Client) probeSecret(ctx context.Context, metadata *oidc.Provider, r *Re
 	_, err := c.requestRefresh(ctx, metadata, rand.Text())
 	rejected, isRejected := errors.AsType[*tokenError](err)
 	switch {
-	case err == nil || errors.Is(err, errRefused):
-	case isRejected && rejected.status == http.StatusBadRequest && rejected.code == "unauthorized_client":
-		// The standard means a client without this grant type. Gitea 1.25 means a token that it cannot parse.
-		r.warnf("cannot tell whether the client may use refresh tokens: the provider returned unauthorized_client")
-	default:
+	case isRejected && rejected.isBare():
+		r.warnf("cannot tell whether the client secret is right: the provider's response has no error code")
+	case err != nil && !errors.Is(err, errRefused):
 		r.errorf("logins or revalidation will fail: %v", err)
 	}
 }

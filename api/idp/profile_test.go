@@ -1,7 +1,6 @@
 package idp_test
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"os"
@@ -85,17 +84,9 @@ func TestLogin_PassesOnOnlyReliableEmail(t *testing.T) {
 	}
 }
 
-// objectIDs returns n groups of 36 bytes.
-func objectIDs(n int) (groups []string) {
-	for i := range n {
-		groups = append(groups, fmt.Sprintf("00000000-0000-0000-0000-%012d", i))
-	}
-	return groups
-}
-
 func TestLogin_FiltersGroupsBeforeLimit(t *testing.T) {
 	t.Parallel()
-	groups := objectIDs(200)
+	groups := idptest.ObjectIDs(200)
 	b := newFixture(t, func(c *idp.LoginConfig) { c.AllowedGroups = groups[199:] }).browser()
 	b.setClaim("groups", groups)
 	b.logIn().wantHeaders("corp.ann", groups[199], "ann@example.org")

@@ -2,6 +2,7 @@ package idp
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -53,6 +54,9 @@ func (c *Client) useRefreshToken(
 		t.RefreshToken, t.MaybeUsed = response.RefreshToken, false
 		return response, nil
 	}
+	if rejected, ok := errors.AsType[*tokenError](err); ok && rejected.isBare() {
+		rejected.kind = c.kindOfBareRejection(ctx, metadata, t.RedirectURI)
+	}
 	if errors.Is(err, errRefused) && t.MaybeUsed && !t.Reusable {
 		t.RefreshToken = "" // providers treat further uses as theft
 		return nil, errTokenLost
@@ -76,4 +80,17 @@ func (c *Client) requestRefresh(ctx context.Context, metadata *oidc.Provider, to
 		return nil, redactRequestError("token", err)
 	}
 	return response, nil
+}
+
+// kindOfBareRejection finds out whether a rejection without an error code was about the token or the client. Glewlwyd
+// sends the same empty response for both. A provider that names the fault of a made-up authorization code has accepted
+// the client. The result is a tokenError.kind.
+func (c *Client) kindOfBareRejection(ctx context.Context, metadata *oidc.Provider, redirectURI string) error {
+	ctx = oidc.ClientContext(ctx, c.provider.uncached)
+	_, err := c.oauthConfig(metadata, redirectURI).Exchange(ctx, rand.Text())
+	response, responded := errors.AsType[*oauth2.RetrieveError](err)
+	if !responded || response.ErrorCode == "" {
+		return nil
+	}
+	return classifyTokenError(response).kind
 }

@@ -122,6 +122,7 @@ func TestRevalidation_TellsRefusalFromOtherFailures(t *testing.T) {
 	gateway := func(status int) idptest.Response {
 		return idptest.Response{Status: status, ContentType: "text/html", Body: "<h1>Blocked</h1>"}
 	}
+	const usedAtGitea = `{"error":"unauthorized_client","error_description":"token was already used"}`
 	b := newFixture(t).browser()
 	for name, c := range map[string]struct {
 		path     string
@@ -130,7 +131,7 @@ func TestRevalidation_TellsRefusalFromOtherFailures(t *testing.T) {
 	}{
 		"invalid_request":      {"/token", withError(400, "invalid_request"), true},
 		"interaction_required": {"/token", withError(400, "interaction_required"), true},
-		"empty 400":            {"/token", idptest.Response{Status: 400}, true},
+		"Gitea's used token":   {"/token", idptest.Response{Status: 400, Body: usedAtGitea}, true},
 		"invalid_grant as 401": {"/token", withError(401, "invalid_grant"), true},
 		"access_denied as 403": {"/token", withError(403, "access_denied"), true},
 		"UserInfo 401":         {"/userinfo", idptest.Response{Status: 401}, true},
@@ -141,10 +142,12 @@ func TestRevalidation_TellsRefusalFromOtherFailures(t *testing.T) {
 		"access_denied as 401": {"/token", withError(401, "access_denied"), false},
 		"temporary":            {"/token", withError(400, "temporarily_unavailable"), false},
 		"rate limit":           {"/token", withError(429, "too_many_requests"), false},
+		"empty 400 for all":    {"/token", idptest.Response{Status: 400}, false},
 		"gateway 400":          {"/token", gateway(400), false},
 		"gateway 403":          {"/token", gateway(403), false},
 		"gateway 404":          {"/token", gateway(404), false},
 		"UserInfo gateway 403": {"/userinfo", gateway(403), false},
+		"UserInfo gateway 200": {"/userinfo", gateway(200), false},
 		"UserInfo 429":         {"/userinfo", idptest.Response{Status: 429}, false},
 	} {
 		b.logIn().setResponse(c.path, c.response)
@@ -160,6 +163,27 @@ func TestRevalidation_TellsRefusalFromOtherFailures(t *testing.T) {
 			b.wantUnconfirmed(0)
 		}
 	}
+}
+
+func TestRevalidation_BareRejectionEndsSessionOnlyIfClientIsAccepted(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser().logIn()
+	b.provider.Change(func(b *idptest.Behaviour) { b.BareRefreshError, b.Secret = true, "another" })
+	b.revalidateAfter(interval)
+	b.wantSessions(1)
+	b.wantUnconfirmed(1)
+	b.provider.Change(func(b *idptest.Behaviour) { b.Secret, b.Disabled = idptest.ClientSecret, true })
+	b.revalidateAfter(interval)
+	b.wantSessions(0)
+}
+
+func TestRevalidation_PageForOneUserIsRefusal(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser().logIn()
+	b.provider.Change(func(b *idptest.Behaviour) { b.UserInfoPage = "<h1>This account is locked</h1>" })
+	b.revalidateAfter(interval)
+	b.wantSessions(0)
+	b.wantEvent("session_ended", "refused to confirm")
 }
 
 // dropResponses makes the provider close the connection after it has processed a refresh.

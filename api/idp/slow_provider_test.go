@@ -3,6 +3,7 @@
 package idp_test
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
@@ -31,4 +32,20 @@ func TestRevalidation_SlowProviderLosesNoSession(t *testing.T) {
 	if got := f.provider.Refreshes(); got != 2*sessions {
 		t.Errorf("got %d refreshes, want %d", got, 2*sessions)
 	}
+}
+
+// With the default timeout.
+func TestLogin_AtSlowProvider(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.config.Timeout = 0
+	f.restart(func(*idp.LoginConfig) {})
+	f.provider.Change(func(b *idptest.Behaviour) {
+		b.BeforeResponse = func(r *http.Request) {
+			if r.URL.Path == "/token" {
+				time.Sleep(3500 * time.Millisecond)
+			}
+		}
+	})
+	f.browser().logIn()
 }

@@ -18,6 +18,8 @@ type sessionTokens struct {
 	// Reusable means that the last refresh did not replace RefreshToken.
 	Reusable bool   `json:"reusable,omitempty"`
 	IDToken  string `json:"id_token,omitempty"` // only with Dialect.EndSession
+	// RedirectURI is that of the login, and so is known to be registered at the provider.
+	RedirectURI string `json:"redirect_uri"`
 
 	// Profile is that of the last ID token, because a refresh need not return one (OpenID Connect Core 1.0, section
 	// 12.2). Name is the last user name from any source.

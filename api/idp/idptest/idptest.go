@@ -36,11 +36,13 @@ type Behaviour struct {
 	Disabled       bool   // the user is denied, and refresh tokens are rejected
 	FailingPath    string // returns 503; "/" = all paths
 	ForgeSignature bool
+	UserInfoPage   string // HTML with status 200 in place of the claims; "" = none
 
 	NoRefreshToken   bool
 	KeepRefreshToken bool // a refresh does not replace it
 	OneRefreshToken  bool // a new refresh token invalidates all others, which then get invalid_request
 	NoIDTokenRefresh bool // a refresh returns no ID token
+	BareRefreshError bool // a refresh that fails for any reason gets status 400 without a body
 
 	// Authorization returns the error for an authorization request, or else whether it gets a refresh token; nil = all
 	// do.
@@ -179,10 +181,17 @@ func (p *Provider) respond(r *http.Request) Response {
 		body = map[string]any{"keys": []any{map[string]string{"kty": "OKP", "crv": "Ed25519", "x": public}}}
 	case r.Method == http.MethodPost && (id != ClientID || secret != p.Secret):
 		status, body = http.StatusUnauthorized, map[string]string{"error": "invalid_client"}
+	case r.URL.Path == "/userinfo" && r.Header.Get("Authorization") == "":
+		status, body = http.StatusUnauthorized, nil
+	case r.URL.Path == "/userinfo" && p.UserInfoPage != "":
+		return Response{Status: http.StatusOK, ContentType: "text/html", Body: p.UserInfoPage}
 	case r.URL.Path == "/revoke":
 		delete(p.grants, r.PostFormValue("token"))
 	case r.URL.Path == "/token":
 		status, body = p.issueTokens(r)
+	}
+	if p.BareRefreshError && status != http.StatusOK && r.PostFormValue("refresh_token") != "" {
+		return Response{Status: http.StatusBadRequest}
 	}
 	text, _ := json.Marshal(body) // tests use only JSON values
 	return Response{Status: status, Body: string(text)}
