@@ -2,6 +2,7 @@
 //
 //   node provider.mjs MODULE ISSUER CLIENT_JSON
 //
+// It listens on PORT, or on the port of ISSUER.
 // PUT /users/NAME sets a user's groups to the JSON body. null deletes the user.
 // GET /logouts returns 204 once the client has accepted a back-channel logout.
 import { createServer } from 'node:http';
@@ -42,4 +43,4 @@ createServer({ keepAliveTimeout: 0 }, async (request, response) => {
   if (request.method !== 'PUT') return serve(request, response);
   groups.set(request.url.replace('/users/', ''), await json(request));
   response.writeHead(204).end();
-}).listen(new URL(issuer).port, '127.0.0.1');
+}).listen(process.env.PORT ?? new URL(issuer).port, '127.0.0.1');
