@@ -75,7 +75,7 @@ func TestSiteKey_FollowsDirectoryLoginsAfterRestore(t *testing.T) {
 func TestSiteKey_CountsTowardsUserQuota(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	limits := &fsmpb.PutLimits{MaxUserBytes: new(int64(contract.MinUserBytes)), Caller: system()}
+	limits := &fsmpb.PutLimits{MaxUserBytes: new(contract.MinUserBytes), Caller: system()}
 	l.must(&fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: limits}})
 	policy := &fsmpb.PutPolicy{
 		Name: session.DefaultPolicyName, Mode: fsmpb.PutPolicy_MODE_MERGE, PermanentAllowed: new(true), Caller: system(),
