@@ -20,6 +20,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/crypto/bcrypt"
+
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
@@ -27,6 +29,7 @@ import (
 func products() []product {
 	return []product{
 		{id: "keycloak", title: "Keycloak 26.7.0", start: startKeycloak, settings: fields{"preset": "keycloak"}},
+		{id: "dex", title: "Dex 2.45.1", start: startDex, settings: fields{"preset": "dex"}},
 		{id: "gitea", title: "Gitea 1.25.5", start: startGiteaProvider, settings: fields{"auth_time": "callback"}},
 		{
 			id: "lemonldap", title: "LemonLDAP::NG 2.16.1", start: startLemonLDAP,
@@ -45,7 +48,7 @@ func products() []product {
 			settings: fields{"end_session": true, "revoke_token": true},
 		},
 		replayedProduct("google", "Google"), replayedProduct("entra", "Entra ID"), replayedProduct("okta", "Okta"),
-		replayedProduct("auth0", "Auth0"), replayedProduct("dex", "Dex"),
+		replayedProduct("auth0", "Auth0"),
 	}
 }
 
@@ -248,6 +251,41 @@ func startKeycloak(t *testing.T, p *providerRun) adapter {
 		disable: func(t *testing.T) {
 			t.Helper()
 			asAdmin(t).callJSON(http.MethodPut, p.origin+"/admin/realms/main/users/"+userID, fields{"enabled": false}, nil)
+		},
+	}
+}
+
+func startDex(t *testing.T, p *providerRun) adapter {
+	t.Helper()
+	dir := t.TempDir()
+	program := testutil.RequireProgram(t, testutil.ToolPath("providers", "dex-20260303133905-11d2eeb52b42", "dex"))
+	hash, err := bcrypt.GenerateFromPassword([]byte(userPassword), bcrypt.DefaultCost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	startWith := func(t *testing.T, userID string) *process {
+		t.Helper()
+		users := []fields{{"email": providerEmail, "username": providerUser, "userID": userID, "hash": string(hash)}}
+		testutil.WriteFile(t, []byte(jsonText(t, fields{
+			"issuer": p.origin, "web": fields{"http": p.upstream}, "enablePasswordDB": true, "staticPasswords": users,
+			"storage": fields{"type": "sqlite3", "config": fields{"file": "dex.db"}},
+			"staticClients": []fields{
+				{"id": p.clientID, "name": "Hydrastore", "secret": p.clientSecret, "redirectURIs": p.redirectURIs()},
+			},
+		})), dir, "dex.json")
+		server := startProcess(t, dir, p.id, environment(), program, "serve", "dex.json")
+		p.awaitResponse(t, server, p.discoveryURL())
+		return server
+	}
+	server := startWith(t, "1")
+	return adapter{
+		answers: map[string]string{"login": providerEmail},
+		disable: func(t *testing.T) {
+			t.Helper()
+			p.relay.withoutRefreshes(func() {
+				server.kill()
+				startWith(t, "2") // the address now belongs to another user, and the first is unknown
+			})
 		},
 	}
 }

@@ -21,6 +21,7 @@ const (
 // providerRelay observes the requests between a node and a provider. It is safe for concurrent use.
 type providerRelay struct {
 	refreshes        atomic.Int64 // that have begun
+	refreshStatus    atomic.Int64 // of the last response to one
 	delayNextRefresh atomic.Bool
 	wrongSecret      atomic.Bool  // replaces the client secret in all requests
 	logoutStatus     atomic.Int64 // of the node's last response to a logout token; 0 = none
@@ -62,23 +63,24 @@ func newRelayProxy(address string) *httputil.ReverseProxy {
 }
 
 func (r *providerRelay) toProvider(address string) http.Handler {
-	prompt, slow := newRelayProxy(address), newRelayProxy(address)
-	slow.ModifyResponse = func(*http.Response) error {
-		time.Sleep(slowRefresh)
+	others, refreshes := newRelayProxy(address), newRelayProxy(address)
+	refreshes.ModifyResponse = func(response *http.Response) error {
+		r.refreshStatus.Store(int64(response.StatusCode))
+		if r.delayNextRefresh.Swap(false) {
+			time.Sleep(slowRefresh)
+		}
 		return nil
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if id, _, found := request.BasicAuth(); found && r.wrongSecret.Load() {
 			request.SetBasicAuth(id, "a-wrong-client-secret")
 		}
-		proxy := prompt
+		proxy := others
 		if bytes.Contains(bufferBody(request), []byte("grant_type=refresh_token")) {
 			r.refreshing.RLock()
 			defer r.refreshing.RUnlock()
 			r.refreshes.Add(1)
-			if r.delayNextRefresh.Swap(false) {
-				proxy = slow
-			}
+			proxy = refreshes
 		}
 		proxy.ServeHTTP(w, request)
 	})

@@ -40,7 +40,7 @@ type adapter struct {
 	answers map[string]string
 	// interact replaces the forms of a provider that has none, and returns the next page; nil = use the forms.
 	interact func(b *formBrowser, at webPage) webPage
-	logOut   func(b *formBrowser)
+	logOut   func(b *formBrowser) // nil = the provider has no logout
 	disable  func(t *testing.T)
 	// hidesBackchannel means that the provider sends logout tokens, although its discovery document does not say so.
 	hidesBackchannel bool
@@ -181,12 +181,18 @@ func (p *providerRun) revokeSessions(t *testing.T) {
 	}
 }
 
-// awaitRevalidations waits until b's session has ended or n more refreshes have begun. It reports whether the session
-// has been confirmed, and fails the test if the outcome is unknown.
-func (p *providerRun) awaitRevalidations(b *formBrowser, n int64) (confirmed bool) {
+// awaitRefreshes waits until b's session has ended or n more refreshes have begun.
+func (p *providerRun) awaitRefreshes(b *formBrowser, n int64) {
 	b.Helper()
 	want := p.relay.refreshes.Load() + n
-	testutil.Eventually(b.T, "revalidations", func() bool { return p.relay.refreshes.Load() >= want || !b.hasSession() })
+	testutil.Eventually(b.T, "refreshes", func() bool { return p.relay.refreshes.Load() >= want || !b.hasSession() })
+}
+
+// awaitRevalidations is awaitRefreshes that reports whether the session has been confirmed. It fails the test if the
+// outcome is unknown.
+func (p *providerRun) awaitRevalidations(b *formBrowser, n int64) (confirmed bool) {
+	b.Helper()
+	p.awaitRefreshes(b, n)
 	if !b.hasSession() {
 		return false
 	}
@@ -285,6 +291,9 @@ func (p *providerRun) checkLogoutThere(t *testing.T) string {
 	if p.replayed {
 		return "not replayed"
 	}
+	if p.logOut == nil {
+		return "impossible: no logout"
+	}
 	b := newFormBrowser(t, p).logIn()
 	p.wantConfirmed(b, 2) // a refresh must not detach the session from the provider's
 	sendsToken := p.discovery["backchannel_logout_supported"] == true || p.hidesBackchannel
@@ -329,7 +338,11 @@ func (p *providerRun) checkLogoutHere(t *testing.T) string {
 func (p *providerRun) checkDisabledUser(t *testing.T) string {
 	b := newFormBrowser(t, p).logIn()
 	p.disable(t)
-	if p.awaitRevalidations(b, settledRefreshes) {
+	p.awaitRefreshes(b, settledRefreshes)
+	if p.relay.refreshStatus.Load() == http.StatusInternalServerError && p.hasUnconfirmed() {
+		return "unconfirmed: status 500"
+	}
+	if p.awaitRevalidations(b, 0) {
 		return stillRefreshes
 	}
 	return "at revalidation"

@@ -10,4 +10,5 @@ defaults:
   auth_time: callback
 notes:
   - Dex notices a disabled user only if its connector asks the upstream provider at each refresh.
+  - Dex reports that with status 500, so the sessions last for up to oidc.max_outage. Disable the user here, too.
   - Dex sends no auth_time, so every login counts as recent.
