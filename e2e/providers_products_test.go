@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
@@ -214,6 +215,10 @@ func startKeycloak(t *testing.T, p *providerRun) adapter {
 	program := testutil.RequireProgram(t, testutil.ToolPath("providers", "keycloak", "server", "bin", "kc.sh"))
 	server := startProcess(t, dir, p.id, environ, program, "start", "--optimized", "--cache=local",
 		"--http-enabled=true", "--http-host=127.0.0.1", "--http-port="+p.port(), "--hostname="+p.origin)
+	t.Cleanup(func() { // the script passes this signal on to Java, which would outlive a SIGKILL
+		server.signal(syscall.SIGTERM)
+		server.awaitExit()
+	})
 	p.awaitResponse(t, server, p.origin+"/realms/master")
 	asAdmin := func(t *testing.T) *formBrowser {
 		t.Helper()
