@@ -47,7 +47,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	if err := cmp.Or(s.checkPutUserMode(c, slot, by), s.checkUserChange(c, slot, &change)); err != nil {
 		return err
 	}
-	s.withdrawSetupLinks(c, slot)
+	s.withdrawSetupLinks(c, slot, &change)
 	if slot == 0 {
 		slot = s.users.add(c.Name)
 	}
@@ -148,6 +148,11 @@ func (s *state) activeSessionsOf(user userSlot) iter.Seq[sessionSlot] {
 }
 
 func (u *userChange) disables() bool { return u.disabled != nil && *u.disabled }
+
+// promotes reports whether the change gives additional rights to a user with these roles.
+func (u *userChange) promotes(roles uint8) bool {
+	return u.roles != nil && impliedRoles(*u.roles)&^impliedRoles(roles) != 0
+}
 
 func (u *userChange) removesAdmin() bool {
 	return u.disables() || (u.roles != nil && *u.roles&roleAdmin == 0)

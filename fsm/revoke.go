@@ -133,6 +133,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 	if !by.isAdmin() && by.user != user && s.isPrivilegedUser(user) {
 		return contract.ErrPrivilegedTarget()
 	}
+	s.setupLinks.Delete(c.User) // its holder could log in again
 	if user == 0 {
 		table.SetCount(r, 0)
 		return nil

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -27,13 +28,21 @@ func (s *state) findPolicyOfUser(user userSlot, sessionPolicy uint8, matches fun
 	return nil
 }
 
-// lacksRequiredSecondFactor reports whether a session was authenticated by a password alone, although a policy requires
-// a second factor by now. Such a session stays valid, but gains no roles and creates no other sessions.
+// lacksRequiredSecondFactor reports whether a session has no second factor, although its login would need one by now.
+// Such a session stays valid, but gains no roles and creates no other sessions.
 func (s *state) lacksRequiredSecondFactor(r *sessionRec) bool {
-	if r.hasSecondFactor() || r.methods&(methodPassword|methodDirectory) == 0 {
+	switch {
+	case r.hasSecondFactor():
 		return false
+	case r.methods&(methodPassword|methodDirectory) != 0:
+		return s.findPolicyOfUser(r.user, r.policy, func(p *policy) bool { return p.SecondFactorRequired }) != nil
+	case r.isFromProvider():
+		return s.policies.at(r.policy).SecondFactorRequired // see checkProviderSecondFactor
+	case r.methods&methodService != 0:
+		isAnonymous := username.IsAnonymousOwner(string(s.users.name(r.user)))
+		return !isAnonymous && s.checkSecondFactorExemption(r.user, r.policy) != nil
 	}
-	return s.findPolicyOfUser(r.user, r.policy, func(p *policy) bool { return p.SecondFactorRequired }) != nil
+	return false
 }
 
 // checkSecondFactorExemption rejects a trusted login or reauthentication if a policy requires a second factor and does

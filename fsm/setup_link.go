@@ -90,9 +90,9 @@ func (s *state) setPasswordByLink(c *fsmpb.SetPasswordByLink, r *fsmpb.Result) *
 }
 
 // withdrawSetupLinks invalidates the links that a valid change of a user supersedes, or that it would give to another
-// person. It runs before the change.
-func (s *state) withdrawSetupLinks(c *fsmpb.PutUser, slot userSlot) {
-	if !s.users.hasAccount(slot) || c.GetDisabled() || c.NewName != "" {
+// person or make more powerful. It runs before the change.
+func (s *state) withdrawSetupLinks(c *fsmpb.PutUser, slot userSlot, change *userChange) {
+	if !s.users.hasAccount(slot) || c.GetDisabled() || c.NewName != "" || change.promotes(s.users.at(slot).roles) {
 		s.setupLinks.Delete(c.Name)
 	}
 	if c.NewName != "" {

@@ -90,3 +90,15 @@ func TestSiteKey_CountsTowardsUserQuota(t *testing.T) {
 	l.must(createSiteKey(1, 2))
 	l.wantCode(createSiteKey(1, 3), session.CodeSessionLimit)
 }
+
+func TestSiteKey_NotFromProviderSessionWithoutRequiredFactor(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(create(providerLoginAtSite(1, "ada")))
+	l.must(createSiteKey(1, 2))
+	policy := &fsmpb.PutPolicy{
+		Name: session.DefaultPolicyName, Mode: fsmpb.PutPolicy_MODE_MERGE, SecondFactorRequired: new(true), Caller: system(),
+	}
+	l.must(&fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: policy}})
+	l.wantCode(createSiteKey(1, 3), session.CodeForbidden)
+}

@@ -110,6 +110,9 @@ type Config struct {
 	PasswordRules passwordpolicy.Rules
 	// SetupPage is the URL or path that setup links open; "" = the node issues none.
 	SetupPage string
+	// ProviderPrefixes begin the names of the users of identity providers. A trusted login under such a name needs an
+	// account.
+	ProviderPrefixes []string
 	// Hashing sets the cost of new password hashes and how many are computed concurrently.
 	Hashing auth.HasherConfig
 
@@ -182,7 +185,7 @@ func (c Config) serviceConfig(node string, hasher *auth.Hasher, logger *slog.Log
 		MaxSubscribers: c.Limits.Subscribers,
 		Attributes:     c.Attributes, ApplicationValueBytes: c.ApplicationValueBytes,
 		Policies: c.Policies, AdminPassword: c.AdminPassword, Socket: c.Socket,
-		PasswordRules: c.PasswordRules, SetupPage: c.SetupPage,
+		PasswordRules: c.PasswordRules, SetupPage: c.SetupPage, ProviderPrefixes: c.ProviderPrefixes,
 		Hasher: hasher, Authenticators: c.Authenticators, Throttle: c.Throttle, PlainCredentials: c.Sealing.PlainCredentials,
 		ReportFailures: c.Audit.File != "", Owner: owner, BackupKeys: c.Cluster.EncryptionKeys, SpoolDir: c.Cluster.Dir,
 		Monotonic: c.Clock.Monotonic, Random: c.Random, Logger: logger,

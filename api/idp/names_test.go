@@ -36,6 +36,21 @@ func TestNames_ArePinnedToSubject(t *testing.T) {
 	}
 }
 
+func TestNames_RejectLookAlikes(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, name := range []string{
+		"\u212aate", "\u017fam", "\uff4bate", "kate ", " kate", "ka\u200bte", "kate\u00ad", "kate\ufe0f", "\ufb01ona",
+	} {
+		f.setClaim("preferred_username", name)
+		f.want(f.browser().tryLogIn(sitePath), http.StatusForbidden, "could pass for another name")
+	}
+	for _, name := range []string{"Jos\u00e9", "JOSE\u0301"} {
+		f.setClaim("preferred_username", name)
+		f.want(f.browser().tryLogIn(sitePath), http.StatusSeeOther, "")
+	}
+}
+
 func TestNames_OfProvidersDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	bare := idp.DefaultLoginConfig()
@@ -43,9 +58,13 @@ func TestNames_OfProvidersDoNotOverlap(t *testing.T) {
 	prefixed := bare
 	bare.Name, bare.BareNames = "corp", true
 	prefixed.Name = "partner"
-	providers, err := idp.New(t.Context(), idp.Config{Issuers: []idp.Issuer{
+	config := idp.Config{Issuers: []idp.Issuer{
 		{URL: "https://a.example", Login: &bare}, {URL: "https://b.example", Login: &prefixed},
-	}})
+	}}
+	if got := config.UserPrefixes(); len(got) != 1 || got[0] != "partner." {
+		t.Errorf("got the prefixes %q, want only that of partner", got)
+	}
+	providers, err := idp.New(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,6 +65,7 @@ func TestLoginProvider_SkipsPasswordForm(t *testing.T) {
 	_, err = b.service.CreateUser(t.Context(), operator, session.NewUser{Name: "ada", Password: password})
 	b.must(err)
 	b.want(b.post("/.hydrastore/login", "user=ada&password="+url.QueryEscape(password)), http.StatusForbidden, "")
+	b.want(b.post("/.hydrastore/setup", "user=ada&password="+url.QueryEscape(password)), http.StatusForbidden, "")
 
 	b.provider.Change(func(b *idptest.Behaviour) { b.Disabled = true })
 	failed := b.tryLogIn(sitePath)

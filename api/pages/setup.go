@@ -51,10 +51,8 @@ func (p *pageHandler) showSetupPage(
 func (p *pageHandler) completeSetup(
 	ctx context.Context, r *protocol.Request, form url.Values,
 ) (protocol.Response, error) {
-	if form.Has("repeated") {
-		if err := p.setPasswordByLink(ctx, r, form); err != nil {
-			return p.failSetup(ctx, form, err)
-		}
+	if err := p.useSetupLink(ctx, r, form); err != nil {
+		return p.failSetup(ctx, form, err)
 	}
 	login := session.Login{User: form.Get("user"), Password: form.Get("password"), SecondFactor: secondFactorProof(form)}
 	resp, err := p.createSession(ctx, r, login, form)
@@ -67,6 +65,19 @@ func (p *pageHandler) completeSetup(
 	v := p.newView(pageLogin) // the password is set, and the link may be used up
 	v.User = login.User
 	return p.promptOrFail(v, err)
+}
+
+// useSetupLink sets the form's new password. Without one, the link must allow an enrollment, or the page would be a
+// second password form, which Config.LoginProvider does not turn off.
+func (p *pageHandler) useSetupLink(ctx context.Context, r *protocol.Request, form url.Values) error {
+	if form.Has("repeated") {
+		return p.setPasswordByLink(ctx, r, form)
+	}
+	steps, err := p.service.CheckSetupLink(ctx, setupToken(form))
+	if err == nil && !steps.SecondFactor {
+		return contract.ErrSetupLinkInvalid()
+	}
+	return err
 }
 
 func (p *pageHandler) setPasswordByLink(ctx context.Context, r *protocol.Request, form url.Values) error {

@@ -4,6 +4,8 @@ import (
 	"hash/maphash"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // DenyList is an immutable set of passwords and words. It holds 64-bit hashes, so an entry takes at most 16 bytes. The
@@ -18,7 +20,7 @@ func ParseDenyList(text string) DenyList {
 	l := DenyList{seed: maphash.MakeSeed()}
 	for line := range strings.Lines(text) {
 		entry, _ := Prepare(strings.TrimSpace(line))
-		for _, form := range formsOf(entry) {
+		for _, form := range formsOf(norm.NFKC.String(entry)) {
 			l.hashes = append(l.hashes, maphash.String(l.seed, form))
 		}
 	}
@@ -27,7 +29,7 @@ func ParseDenyList(text string) DenyList {
 	return l
 }
 
-// contains reports whether a prepared password is an entry, or has the stem of one.
+// contains reports whether a prepared password in NFKC is an entry, or has the stem of one.
 func (l DenyList) contains(password string) bool {
 	return len(l.hashes) > 0 && slices.ContainsFunc(formsOf(password), func(form string) bool {
 		_, found := slices.BinarySearch(l.hashes, maphash.String(l.seed, form))

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/secure/precis"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
@@ -36,7 +37,7 @@ func (r Rules) ValidateForUser(user, password string) error {
 		return err
 	}
 	folded, _ := username.Fold(password) // "" if it is no valid name
-	if word := stem(password); folded == name || (word != "" && word == stem(name)) {
+	if word := stem(norm.NFKC.String(password)); folded == name || (word != "" && word == stem(name)) {
 		return session.Invalid("password", "the password must differ from the user's own name: choose another password")
 	}
 	return nil
@@ -46,10 +47,12 @@ func (r Rules) ValidateForUser(user, password string) error {
 // password.
 func (r Rules) Validate(password string) error {
 	minLength := max(r.MinLength, session.MinPasswordRunes)
-	prepared, ok := Prepare(password)
-	switch {
-	case len(password) > session.MaxPasswordBytes:
+	if len(password) > session.MaxPasswordBytes {
 		return session.TooLarge("password", "a password has at most %d bytes", session.MaxPasswordBytes)
+	}
+	prepared, ok := Prepare(password)
+	plain := norm.NFKC.String(prepared) // full-width letters are guessed as early as plain ones
+	switch {
 	case !utf8.ValidString(password):
 		return session.Invalid("password", "a password must be valid UTF-8")
 	case utf8.RuneCountInString(prepared) < minLength:
@@ -58,10 +61,10 @@ func (r Rules) Validate(password string) error {
 		return session.Invalid("password",
 			"a password must not contain control characters or invisible ones, which some emoji "+
 				"have: keyboards encode them differently")
-	case isBuiltIn(prepared), isPattern(prepared):
+	case isBuiltIn(plain), isPattern(plain), isPattern(prepared):
 		return session.Invalid("password",
 			"this is one of the most common passwords, or a variant of one, which are guessed first: choose another one")
-	case r.Denied.contains(prepared):
+	case r.Denied.contains(plain):
 		return session.Invalid("password", "your organization does not allow this password: choose another one")
 	}
 	return nil

@@ -19,7 +19,8 @@ func TestValidate_RejectsGuessable(t *testing.T) {
 		{"ada", "12345678", false},
 		{"ada", "qwertyuiop", false},
 		{"ada", "password\n12345678", false},
-		{"ada", "p\uff41ssword", true},
+		{"ada", "p\uff41ssword", false},
+		{"ada.lovelace", "\uff41da.lovelace.1815", false},
 		{"jose\u0301.luis", "JOS\u00c9.LUIS", false},
 		{"ada", "password of ada", true},
 		{"Ada.Lovelace", "ada.lovelace", false},
@@ -90,6 +91,7 @@ func TestRules_OfOrganization(t *testing.T) {
 	for password, ok := range map[string]bool{
 		"eleven char": false, "twelve chars": true, "examplecorp2026!": false, "1Ex@mpleCorp": false,
 		"Seen in a breach": false, "904417265583": false, "904417265584": true, "examplecorp pays me": true,
+		"\uff45xamplecorp2026!": false,
 	} {
 		if err := rules.Validate(password); (err == nil) != ok {
 			t.Errorf("%q: got %v, want it to be accepted: %v", password, err, ok)

@@ -46,6 +46,7 @@ type Options struct {
 	NodeLocalSessions   bool          // it serves no sessions but its own, as with storage.shared_sessions: false
 	PendingTouches      int           // maximum; 0 = 1,024
 	PasswordRules       passwordpolicy.Rules
+	ProviderPrefixes    []string             // of the names of the users of identity providers
 	Authenticators      []auth.Authenticator // for users without a local password
 	// Before is a server to stop and whose log to continue; nil = a new log.
 	Before *Server
@@ -114,7 +115,7 @@ func New(t T, o Options) *Server {
 		EventBytes:          events.MinBytes, MaxSubscribers: 4,
 		Attributes: contract.DefaultAttributeLimits(),
 		Policies:   append([]session.Policy{contract.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
-		PasswordRules: o.PasswordRules, SetupPage: SetupPage,
+		PasswordRules: o.PasswordRules, SetupPage: SetupPage, ProviderPrefixes: o.ProviderPrefixes,
 		Hasher: hasher, Authenticators: o.Authenticators, Throttle: auth.DefaultLoginThrottle(),
 		History: o.History, ReportFailures: o.AuditFile != "",
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,

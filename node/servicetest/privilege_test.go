@@ -135,3 +135,51 @@ func TestAdmin_ChangesNeedRecentLogin(t *testing.T) {
 	admin = f.callOf(s.Reauthenticate(ctx, admin, session.ReauthCredentials{Password: factorPassword}))
 	f.want("after a reauthentication", addUser(admin, "eve"), nil)
 }
+
+func TestAdmin_TrustedLoginNeedsRecentLogin(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	f, ctx := newFactorFixture(t, s), t.Context()
+	admin := contract.Call{Key: s.AddUser(t, "ada", factorPassword, session.RoleAdmin)}
+	shop := contract.Call{Key: s.AddUser(t, "shop", factorPassword, session.RoleService)}
+	_, err := s.PatchPolicy(ctx, admin, session.DefaultPolicyName, session.PolicyChange{PermanentAllowed: new(true)})
+	f.want("allow permanent keys", err, nil)
+	program := f.callOf(s.Login(ctx, contract.Call{},
+		session.Login{User: "ada", Password: factorPassword, Permanent: true}))
+	trusted := session.Login{User: "bob", Trusted: true}
+	presenting := admin
+	presenting.Subject = &session.PresentedKey{Key: f.callOf(s.Login(ctx, admin, trusted)).Key}
+	f.want("advance", s.Log.Advance(contract.RecentLogin+time.Second), nil)
+
+	old := contract.ErrRecentLoginRequired()
+	asService := session.DelegationRequest{Label: "script", Roles: []session.Role{session.RoleService}}
+	for what, c := range map[string]struct {
+		by   contract.Call
+		want error
+	}{
+		"an old login":                  {admin, old},
+		"its delegated session":         {f.callOf(s.Delegate(ctx, admin, asService)), old},
+		"a permanent key":               {program, nil},
+		"a service":                     {shop, nil},
+		"a service's delegated session": {f.callOf(s.Delegate(ctx, shop, asService)), nil},
+		"the operator":                  {byOperator, nil},
+	} {
+		_, err = s.Login(ctx, c.by, trusted)
+		f.want(what, err, c.want)
+	}
+	_, err = s.Reauthenticate(ctx, presenting, session.ReauthCredentials{Trusted: true})
+	f.want("a trusted reauthentication", err, old)
+}
+
+func TestTrustedLogin_ReservesPrefixesOfProviders(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{ProviderPrefixes: []string{"corp."}})
+	shop := contract.Call{Key: s.AddUser(t, "shop", factorPassword, session.RoleService)}
+	s.AddUser(t, "corp.local", factorPassword)
+	for user, allowed := range map[string]bool{"corp.ceo": false, "Corp.CEO": false, "corp.local": true, "corps": true} {
+		_, err := s.Login(t.Context(), shop, session.Login{User: user, Trusted: true})
+		if (err == nil) != allowed || (err != nil && session.CodeOf(err) != session.CodeForbidden) {
+			t.Errorf("%s: got %v, want it to be allowed: %t", user, err, allowed)
+		}
+	}
+}

@@ -116,5 +116,28 @@ func TestSecondFactor_OfIdentityProvider(t *testing.T) {
 	f.requireFactor(s, true)
 	_, err := logIn(false)
 	f.want("a login under a policy that requires one", err, forbidden)
-	f.want("a login with one", f.demandFactor(f.callOf(logIn(true))), nil)
+	strong := f.callOf(logIn(true))
+	f.want("a login with one", f.demandFactor(strong), nil)
+
+	handoff := contract.SiteHandoff{Site: "wiki.example.com"}
+	_, err = s.IssueSiteCode(t.Context(), weak, handoff)
+	f.want("a hand-off of the earlier session", err, contract.ErrSessionLacksSecondFactor())
+	_, err = s.IssueSiteCode(t.Context(), strong, handoff)
+	f.want("a hand-off with a second factor", err, nil)
+}
+
+func TestSecondFactor_EarlierTrustedSessionNeedsExemption(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	f, ctx, script := newFactorFixture(t, s), t.Context(), session.DelegationRequest{Label: "script"}
+	trusted := f.callOf(s.Login(ctx, byOperator, session.Login{User: "ada", Trusted: true}))
+	f.requireFactor(s, true)
+	_, err := s.Delegate(ctx, trusted, script)
+	f.want("a delegation", err, contract.ErrSessionLacksSecondFactor())
+
+	_, err = s.PatchPolicy(ctx, byOperator, session.DefaultPolicyName,
+		session.PolicyChange{TrustedLoginsExempt: new(true)})
+	f.want("exempt trusted logins", err, nil)
+	_, err = s.Delegate(ctx, trusted, script)
+	f.want("a delegation with the exemption", err, nil)
 }

@@ -101,6 +101,17 @@ func TestSetupLink_EndsWithChangeOfUser(t *testing.T) {
 			update(session.UserChange{Disabled: new(true)}, session.UserChange{Disabled: new(false)}),
 			contract.ErrSetupLinkInvalid(),
 		},
+		"the same role": {update(session.UserChange{Roles: &[]session.Role{session.RoleUser}}), nil},
+		"promoted": {
+			update(session.UserChange{Roles: &[]session.Role{session.RoleHelpDesk}}), contract.ErrSetupLinkInvalid(),
+		},
+		"sessions revoked": {
+			func(s *nodetest.Server) error {
+				_, err := s.RevokeUserSessions(t.Context(), byOperator, "ada", session.UserSessionFilter{})
+				return err
+			},
+			contract.ErrSetupLinkInvalid(),
+		},
 		"deleted": {
 			func(s *nodetest.Server) error { _, err := s.DeleteUser(t.Context(), byOperator, "ada"); return err },
 			contract.ErrSetupLinkInvalid(),

@@ -33,6 +33,8 @@ type LoginService struct {
 	owner       string
 	random      io.Reader
 	logins      *prometheus.CounterVec
+
+	providerPrefixes []string
 }
 
 // Login creates a session and returns its key. The user is authenticated by password or digest; for a trusted or

@@ -3,10 +3,12 @@ package sessions
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/username"
+	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -22,8 +24,8 @@ func (s *LoginService) authorizeTrustedLogin(
 	if err != nil {
 		return loginProof{}, err
 	}
-	if create.User != "" && !p.IsOperator() && !slices.Contains(p.Session().Roles, session.RoleAdmin) {
-		if err := s.requireNoDirectoryRoles(ctx, create.User); err != nil {
+	if create.User != "" {
+		if err := s.checkAssertedUser(ctx, p, create.User); err != nil {
 			return loginProof{}, err
 		}
 	}
@@ -31,17 +33,31 @@ func (s *LoginService) authorizeTrustedLogin(
 	return loginProof{subject: "service " + p.Session().User, service: p.Session().User}, nil
 }
 
-// requireNoDirectoryRoles rejects a user whose roles a directory determines. The directory reveals them only with the
-// user's password, so any such user may be an admin.
-func (s *LoginService) requireNoDirectoryRoles(ctx context.Context, user string) error {
-	if !s.passwords.DirectoryGrantsRoles() {
-		return nil
+// checkAssertedUser checks the rules of a trusted login that the state machine does not know.
+func (s *LoginService) checkAssertedUser(ctx context.Context, p *access.Principal, user string) error {
+	if err := s.authorizer.RequireRecentLoginToAssert(p); err != nil {
+		return err
 	}
+	isAdmin := p.IsOperator() || slices.Contains(p.Session().Roles, session.RoleAdmin)
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(user, prefix) }
+	switch {
+	case slices.ContainsFunc(s.providerPrefixes, hasPrefix):
+		// The session would pass for the provider's user, and block that user's first login.
+		return s.requireAccount(ctx, user, errTrustedLoginWithProviderPrefix())
+	case !isAdmin && s.passwords.DirectoryGrantsRoles():
+		// The directory reveals the roles only with the user's password, so any of its users may be an admin.
+		return s.requireAccount(ctx, user, errTrustedLoginWithoutAccount())
+	}
+	return nil
+}
+
+// requireAccount returns rejection unless the user has an account.
+func (s *LoginService) requireAccount(ctx context.Context, user string, rejection error) error {
 	if err := s.core.CatchUp(ctx); err != nil {
 		return err
 	}
 	if _, hasAccount := authn.Account(s.fsm, user); !hasAccount {
-		return errTrustedLoginWithoutAccount()
+		return rejection
 	}
 	return nil
 }
@@ -70,4 +86,11 @@ func errTrustedLoginWithoutAccount() *session.Error {
 	return &session.Error{Code: session.CodeForbidden, Field: "user",
 		Message: "a directory grants roles to users without an account, so a service cannot log them in without their " +
 			"password: create an account for this user"}
+}
+
+// errTrustedLoginWithProviderPrefix rejects a trusted login under a name that an identity provider may assign.
+func errTrustedLoginWithProviderPrefix() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "user",
+		Message: "this name begins with that of an identity provider, and is reserved for its users: choose another " +
+			"name, or create an account for this user"}
 }

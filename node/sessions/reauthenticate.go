@@ -32,6 +32,9 @@ func (s *RotationService) Reauthenticate(
 		if !t.ByService() || t.Session().Audience.IsBrowser() { // a recent site session can change second factors
 			return session.IssuedSession{}, errPasswordRequired()
 		}
+		if err := s.authorizer.RequireRecentLoginToReassert(t); err != nil {
+			return session.IssuedSession{}, err
+		}
 		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
 	checked, err := s.passwords.Check(ctx, authn.PasswordCheck{

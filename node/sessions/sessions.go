@@ -34,6 +34,7 @@ type Config struct {
 	DeviceCookie        time.Duration            // cookie lifetime of a device-bound session
 	Owner               string                   // this node's id if its sessions are node-local; "" = shared by all nodes
 	NodeID              func() string
+	ProviderPrefixes    []string // of the names of the users of identity providers; nil = none
 
 	Monotonic func() time.Duration // time since a fixed moment
 	Random    io.Reader
@@ -74,6 +75,7 @@ func New(c Config) *Sessions {
 			core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, authorizer: c.Authorizer, keys: c.Keys,
 			passwords: c.Passwords, throttle: c.Throttle, responses: responses, credentials: credentials, local: local,
 			limits: c.Attributes, owner: c.Owner, random: c.Random, logins: metrics.logins,
+			providerPrefixes: c.ProviderPrefixes,
 		},
 		CheckService: &CheckService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses},
 		AttributeService: &AttributeService{

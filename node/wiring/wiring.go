@@ -67,6 +67,7 @@ type Config struct {
 	Hasher           *auth.Hasher
 	PasswordRules    passwordpolicy.Rules
 	SetupPage        string               // see accounts.Config
+	ProviderPrefixes []string             // see sessions.Config
 	Authenticators   []auth.Authenticator // for users without a local password; closed by Close; nil = none
 	Throttle         auth.LoginThrottle
 	PlainCredentials bool   // do not seal the credentials stored in sessions
@@ -125,7 +126,7 @@ func New(c Config) *Services {
 	s.Rechecks = authn.NewRechecks(authentication, c.Cluster.NodeID)
 	s.Sessions = sessions.New(sessions.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,
-		Authorizer: authorizer, Keys: keys, Passwords: passwords, Throttle: throttle,
+		Authorizer: authorizer, Keys: keys, Passwords: passwords, Throttle: throttle, ProviderPrefixes: c.ProviderPrefixes,
 		Attributes: c.Attributes, LocalAttributeBytes: c.LocalAttributeBytes, PlainCredentials: c.PlainCredentials,
 		DeviceCookie: cmp.Or(c.DeviceCookie, contract.DefaultDeviceCookie), Owner: c.Owner, NodeID: c.Cluster.NodeID,
 		Monotonic: c.Monotonic, Random: c.Random, Logger: c.Logger,

@@ -35,6 +35,7 @@ func (s *Server) openNode(ctx context.Context, o Options, registry *prometheus.R
 	if o.Config.API.ServesLoginPages() {
 		settings.SetupPage = pages.SetupURL(o.Config.API.Pages)
 	}
+	settings.ProviderPrefixes = o.Config.OIDC.UserPrefixes()
 	n, err := node.New(settings)
 	if err != nil {
 		return nil, explainStartError(o.Config, err)

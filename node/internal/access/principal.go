@@ -55,6 +55,26 @@ func (p *Principal) requireRecentLogin(needed contract.Scope) error {
 	return nil
 }
 
+// RequireRecentLoginToAssert rejects a trusted login by an admin whose own login is not recent, because the user's
+// session would count as recent. Services, permanent keys and the operator are exempt. A delegated session is judged by
+// its parent, or an admin could delegate role service.
+func (a *Authorizer) RequireRecentLoginToAssert(p *Principal) error {
+	login := p.record
+	if !login.Parent.IsZero() {
+		login, _ = a.fsm.SessionByID(login.Parent) // a missing parent is not recent
+	}
+	isExempt := p.call.Operator || login.Permanent || slices.Contains(login.Roles, session.RoleService)
+	if isExempt || core.Milliseconds(a.core.NowMS()-p.record.AuthMS) <= contract.RecentLogin {
+		return nil
+	}
+	return contract.ErrRecentLoginRequired()
+}
+
+// RequireRecentLoginToReassert is RequireRecentLoginToAssert for a trusted reauthentication of t.
+func (a *Authorizer) RequireRecentLoginToReassert(t *Target) error {
+	return a.RequireRecentLoginToAssert(t.caller)
+}
+
 // RequireForUser is Require with the scope own if user is the caller's, and otherwise with the scope others.
 func (p *Principal) RequireForUser(user string, own, others contract.Scope) error {
 	if user != "" && user == p.record.User {
