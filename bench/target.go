@@ -29,7 +29,7 @@ type target struct {
 	hasSites       bool        // false for a commit whose keys are valid at every protected site
 	tls            *tls.Config // for clients; nil = plaintext
 	cgroup         string      // see testbed
-	restarting     sync.Mutex  // guards servers against peakResident
+	restarting     *sync.Mutex // guards servers against peakResident
 	// addUser creates an account with role user. It is nil if unsupported.
 	addUser func(ctx context.Context, name, password string) error
 	// expireBulk expires all sessions of the policy "bulk" at once. It is nil if unsupported.
@@ -253,7 +253,7 @@ func (t *testbed) start(ctx context.Context, name string) (*target, error) {
 	if launch == nil {
 		launch = t.hydrastore
 	}
-	p := &target{name: name, tls: t.tls, cgroup: t.cgroup}
+	p := &target{name: name, tls: t.tls, cgroup: t.cgroup, restarting: new(sync.Mutex)}
 	err := launch(ctx, p)
 	for _, s := range p.servers {
 		err = errors.Join(err, s.confine(t.cgroup))
