@@ -28,7 +28,7 @@ var notRunBlocks = map[string]int{
 	"README.md":           1, // the tests themselves
 	"docs/kubernetes.md":  1, // needs a registry
 	"docs/performance.md": 3, // benchmarks that need an idle machine
-	"docs/sizing.md":      1, // a benchmark that needs several GiB of memory
+	"docs/sizing.md":      1, // a benchmark that needs control groups
 }
 
 // TestPages runs every command of each page.
