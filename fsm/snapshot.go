@@ -17,7 +17,7 @@ import (
 // Snapshot is the state at one log index. Its write order depends only on the log, so its bytes are the same on every
 // node.
 type Snapshot interface {
-	// Release lets the state reuse the memory that the snapshot pinned. It may be called more than once, on any goroutine.
+	// Release lets the state reuse the memory that the snapshot holds. It may be called more than once, on any goroutine.
 	Release()
 	// Done is closed when the snapshot is released or canceled. A caller whose WriteTo may block must then make it
 	// return, because it holds the memory until it does.
@@ -47,7 +47,7 @@ type Snapshot interface {
 
 // snapshot implements Snapshot, which is an interface for the reason that stateOf gives.
 type snapshot struct {
-	*snapshotPin
+	*snapshotHold
 	header                     *fsmpb.SnapshotHeader
 	accountCount, sessionCount int
 }
@@ -83,7 +83,7 @@ func (s *state) snapshot() *snapshot {
 	c.sections = append(s.registry.Freeze(header), c.userSection(), c.sessionSection())
 	slices.SortStableFunc(c.sections, func(a, b table.Section) int { return cmp.Compare(a.Kind, b.Kind) })
 	return &snapshot{
-		snapshotPin: s.pin(c), header: header, accountCount: s.users.accounts.Len(), sessionCount: s.sessions.n,
+		snapshotHold: s.newHold(c), header: header, accountCount: s.users.accounts.Len(), sessionCount: s.sessions.n,
 	}
 }
 

@@ -30,7 +30,7 @@ type state struct {
 	// The rest is not replicated.
 	observers
 	snapshots      *mem.SnapshotTracker // a pointer, so that a snapshot does not keep a replaced state alive
-	pins           []*snapshotPin       // of the snapshots that were running when the last entry began, or began since
+	holds          []*snapshotHold      // of the snapshots that were running when the last entry began, or began since
 	discardedBytes int64                // see discardContent
 	compaction     compaction
 	evictionBudget evictionBudget

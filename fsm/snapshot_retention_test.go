@@ -14,15 +14,15 @@ import (
 
 // Each workload fills 24 MB with this many records. A snapshot may retain 16 MiB on the smallest node.
 const (
-	pinnedRecords = 3000
-	pinnedBytes   = 8000
+	heldRecords = 3000
+	heldBytes   = 8000
 )
 
 // fullShop returns an application that exceeds its quota, as after a smaller node has joined. It can still overwrite.
 func fullShop(t *testing.T, w workload) *shop {
 	t.Helper()
 	a := newShop(t, fsm.Options{})
-	a.fill(w, pinnedRecords)
+	a.fill(w, heldRecords)
 	a.must(reportMemory(256<<20, ""))
 	return a
 }
@@ -30,21 +30,21 @@ func fullShop(t *testing.T, w workload) *shop {
 func TestSnapshot_IsCanceledWhenItRetainsTooMuch(t *testing.T) {
 	t.Parallel()
 	fields := func(n int) *fsmpb.Command {
-		return ofShop(operation("hset", "large", fmt.Sprint(n), noise(n, pinnedBytes)), n)
+		return ofShop(operation("hset", "large", fmt.Sprint(n), noise(n, heldBytes)), n)
 	}
 	for name, w := range map[string]workload{
-		"sessions": sessionsOfUsers(pinnedBytes), "strings": plainKeys(pinnedBytes), "one hash": fields,
+		"sessions": sessionsOfUsers(heldBytes), "strings": plainKeys(heldBytes), "one hash": fields,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := fullShop(t, w)
 			s := a.m.Snapshot()
 			defer s.Release()
-			a.fill(w, pinnedRecords/10)
+			a.fill(w, heldRecords/10)
 			if _, err := s.WriteTo(io.Discard); err != nil {
 				t.Fatalf("after a tenth has changed: %v", err)
 			}
-			a.fill(w, pinnedRecords)
+			a.fill(w, heldRecords)
 			_, err := s.WriteTo(io.Discard)
 			if session.CodeOf(err) != session.CodeOverloaded || s.Err() == nil {
 				t.Errorf("after everything has changed: %v, want overloaded", err)
@@ -55,15 +55,15 @@ func TestSnapshot_IsCanceledWhenItRetainsTooMuch(t *testing.T) {
 
 func TestSnapshot_MayUseFreeMemoryAndIgnoresHotKeys(t *testing.T) {
 	t.Parallel()
-	w := sessionsOfUsers(pinnedBytes)
+	w := sessionsOfUsers(heldBytes)
 	a := fullShop(t, w)
 	s := a.m.Snapshot()
 	defer s.Release()
-	for _, hot := range []workload{w, sessionsOfUsers(pinnedBytes / 2)} {
-		a.applyEach(hot, make([]int, pinnedRecords))
+	for _, hot := range []workload{w, sessionsOfUsers(heldBytes / 2)} {
+		a.applyEach(hot, make([]int, heldRecords))
 	}
 	a.must(reportMemory(1<<30, ""))
-	a.fill(w, pinnedRecords)
+	a.fill(w, heldRecords)
 	if err := s.Err(); err != nil {
 		t.Error(err)
 	}
@@ -83,7 +83,7 @@ func (w *gatedWriter) Write(p []byte) (int, error) {
 func TestPacedSnapshot_DelaysApplyInsteadOfFailing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := sessionsOfUsers(pinnedBytes)
+		w := sessionsOfUsers(heldBytes)
 		a := fullShop(t, w)
 		want, s := snapshotOf(t, a.m), a.m.PacedSnapshot()
 		file := &gatedWriter{gate: make(chan struct{})}
@@ -95,7 +95,7 @@ func TestPacedSnapshot_DelaysApplyInsteadOfFailing(t *testing.T) {
 		synctest.Wait()
 		first, changed := a.m.Index(), false
 		go func() {
-			a.fill(w, pinnedRecords)
+			a.fill(w, heldRecords)
 			changed = true
 		}()
 		synctest.Wait()

@@ -31,11 +31,11 @@ var (
 			"memory; read it faster, retry when there are fewer writes, or give the nodes more memory (limits.memory)")
 )
 
-// snapshotPin holds the memory of one snapshot until that is released or canceled, and nobody reads it any more.
-type snapshotPin struct {
+// snapshotHold holds the memory of one snapshot until that is released or canceled, and no goroutine reads it.
+type snapshotHold struct {
 	ended  context.Context // its cause is the error of later reads
 	cancel context.CancelCauseFunc
-	unpin  func() // lets the state reuse the memory; idempotent
+	free   func() // lets the state reuse the memory; idempotent
 
 	// Only the applying goroutine uses these.
 	paced           bool
@@ -51,112 +51,112 @@ type snapshotPin struct {
 	readers int
 }
 
-// pin registers a new snapshot with the state.
-func (s *state) pin(content *snapshotContent) *snapshotPin {
+// newHold registers a new snapshot with the state.
+func (s *state) newHold(content *snapshotContent) *snapshotHold {
 	generation := s.snapshots.Begin()
 	tracker := s.snapshots
-	p := &snapshotPin{
-		unpin:           func() { tracker.End(generation) },
+	h := &snapshotHold{
+		free:            func() { tracker.End(generation) },
 		fragmentedBytes: s.arena.FragmentedBytes(), retainedFrom: s.retainedBytes(),
 		records:  int64(s.sessions.n + s.applications.PlainKeyCount()),
 		progress: make(chan struct{}, 1), content: content,
 	}
-	p.ended, p.cancel = context.WithCancelCause(context.Background())
-	s.pins = append(s.pins, p)
-	return p
+	h.ended, h.cancel = context.WithCancelCause(context.Background())
+	s.holds = append(s.holds, h)
+	return h
 }
 
 // read runs f on the content, unless the snapshot has ended.
-func (p *snapshotPin) read(f func(*snapshotContent) error) error {
-	p.mu.Lock()
-	content := p.content
-	p.readers++
-	p.mu.Unlock()
-	defer p.endRead()
+func (h *snapshotHold) read(f func(*snapshotContent) error) error {
+	h.mu.Lock()
+	content := h.content
+	h.readers++
+	h.mu.Unlock()
+	defer h.endRead()
 	if content == nil {
-		return context.Cause(p.ended)
+		return context.Cause(h.ended)
 	}
 	return f(content)
 }
 
-func (p *snapshotPin) endRead() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.readers--
-	p.wakeApply()
-	p.unpinIfUnread()
+func (h *snapshotHold) endRead() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.readers--
+	h.wakeApply()
+	h.freeIfUnread()
 }
 
 // end releases or cancels the snapshot. The first cause stays. It does not wait for readers.
-func (p *snapshotPin) end(cause error) {
-	p.cancel(cause)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.content = nil
-	p.unpinIfUnread()
+func (h *snapshotHold) end(cause error) {
+	h.cancel(cause)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.content = nil
+	h.freeIfUnread()
 }
 
-func (p *snapshotPin) unpinIfUnread() {
-	if p.content == nil && p.readers == 0 {
-		p.unpin()
+func (h *snapshotHold) freeIfUnread() {
+	if h.content == nil && h.readers == 0 {
+		h.free()
 	}
 }
 
-func (p *snapshotPin) hasEnded() bool { return p.ended.Err() != nil }
+func (h *snapshotHold) hasEnded() bool { return h.ended.Err() != nil }
 
-func (p *snapshotPin) isBeingRead() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.readers > 0
+func (h *snapshotHold) isBeingRead() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.readers > 0
 }
 
 // reportProgress records how many sessions and plain keys are written. It returns an error if the snapshot has ended.
-func (p *snapshotPin) reportProgress(written int64) error {
-	p.written.Store(written)
-	p.wakeApply()
-	return context.Cause(p.ended)
+func (h *snapshotHold) reportProgress(written int64) error {
+	h.written.Store(written)
+	h.wakeApply()
+	return context.Cause(h.ended)
 }
 
-func (p *snapshotPin) wakeApply() {
+func (h *snapshotHold) wakeApply() {
 	select {
-	case p.progress <- struct{}{}:
+	case h.progress <- struct{}{}:
 	default:
 	}
 }
 
 // enforce keeps what the snapshot retains within limitBytes. It waits for a paced snapshot, and cancels any other.
-func (p *snapshotPin) enforce(retainedBytes, limitBytes int64) {
-	for p.paced && p.isBeingRead() && retainedBytes > p.allowance(limitBytes) {
+func (h *snapshotHold) enforce(retainedBytes, limitBytes int64) {
+	for h.paced && h.isBeingRead() && retainedBytes > h.allowance(limitBytes) {
 		select {
-		case <-p.progress:
-		case <-p.ended.Done():
+		case <-h.progress:
+		case <-h.ended.Done():
 			return
 		}
 	}
 	if retainedBytes > limitBytes {
-		p.end(errSnapshotTooSlow)
+		h.end(errSnapshotTooSlow)
 	}
 }
 
 // allowance returns the part of limitBytes that a paced snapshot has earned by its progress. Writes thus slow down
 // evenly, instead of stopping when the limit is reached.
-func (p *snapshotPin) allowance(limitBytes int64) int64 {
+func (h *snapshotHold) allowance(limitBytes int64) int64 {
 	headStart := limitBytes / headStartPart
-	done := min(1, float64(p.written.Load())/float64(max(1, p.records)))
+	done := min(1, float64(h.written.Load())/float64(max(1, h.records)))
 	return headStart + int64(done*float64(limitBytes-headStart))
 }
 
 // boundRetention enforces the limit of each running snapshot: the memory that the budget has left, plus its headroom.
 // Before a node has reported its memory, there is none.
 func (s *state) boundRetention() {
-	s.pins = slices.DeleteFunc(s.pins, (*snapshotPin).hasEnded)
-	if len(s.pins) == 0 || s.budget.Bytes() == 0 {
+	s.holds = slices.DeleteFunc(s.holds, (*snapshotHold).hasEnded)
+	if len(s.holds) == 0 || s.budget.Bytes() == 0 {
 		return
 	}
 	accounted, _ := s.applications.MemoryBytes()
 	freeBytes := s.budget.Bytes() - accounted + s.budget.SnapshotBytes()
-	for _, p := range s.pins {
-		p.enforce(s.retainedBytes()-p.retainedFrom, max(minRetentionBytes, freeBytes-p.fragmentedBytes))
+	for _, h := range s.holds {
+		h.enforce(s.retainedBytes()-h.retainedFrom, max(minRetentionBytes, freeBytes-h.fragmentedBytes))
 	}
 }
 
@@ -177,7 +177,7 @@ func (s *state) discardContent(discard func()) {
 
 // cancelSnapshots cancels all running snapshots of a state that is being replaced.
 func (s *state) cancelSnapshots() {
-	for _, p := range s.pins {
-		p.end(errSnapshotReplaced)
+	for _, h := range s.holds {
+		h.end(errSnapshotReplaced)
 	}
 }
