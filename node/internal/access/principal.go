@@ -56,8 +56,8 @@ func (p *Principal) requireRecentLogin(needed contract.Scope) error {
 }
 
 // RequireRecentLoginToAssert rejects a trusted login by an admin whose own login is not recent, because the user's
-// session would count as recent. Services, permanent keys and the operator are exempt. A delegated session is judged by
-// its parent, or an admin could delegate role service.
+// session would count as recent. Services, permanent keys and the operator are exempt. For a delegated session it
+// checks the parent; otherwise an admin could delegate role service.
 func (a *Authorizer) RequireRecentLoginToAssert(p *Principal) error {
 	login := p.record
 	if !login.Parent.IsZero() {
