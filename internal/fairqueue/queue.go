@@ -66,13 +66,21 @@ func (q *Queue[K, T]) Values() iter.Seq[T] {
 	return func(yield func(T) bool) { q.root.visit(yield) }
 }
 
-// Serve removes a waiting item that now gets the resource, and ends the turn of its flow.
+// Serve is Start and Finish at once. It suits an owner that serves an item only when earlier work has finished.
 func (q *Queue[K, T]) Serve(item *Item[K, T]) {
+	q.Start(item)
+	q.Finish(item.cost)
+}
+
+// Start removes a waiting item that now gets the resource, and ends the turn of its flow.
+func (q *Queue[K, T]) Start(item *Item[K, T]) {
 	served := item.flow
 	q.Remove(item)
 	served.endTurn()
-	q.rate.add(item.cost)
 }
+
+// Finish records that the resource has completed work of the given cost. Admits derives the rate from these calls.
+func (q *Queue[K, T]) Finish(cost time.Duration) { q.rate.add(max(1, cost)) }
 
 // Remove removes an item without serving it. It returns false if the item has already left the queue.
 func (q *Queue[K, T]) Remove(item *Item[K, T]) bool {
@@ -101,7 +109,7 @@ func (q *Queue[K, T]) Admits(ctx context.Context, path []K, cost time.Duration) 
 
 // ResetRate discards the measured rate. The owner calls it after a pause that says nothing about its capacity, such as
 // a leader election.
-func (q *Queue[K, T]) ResetRate() { q.rate = serviceRate{last: time.Now()} }
+func (q *Queue[K, T]) ResetRate() { q.rate = serviceRate{} }
 
 // Victim returns the item to evict so that a new request at path finds room: a random item of the flow with the highest
 // cost, within the group with the highest cost. The new request counts towards its own flow. random(n) returns a number

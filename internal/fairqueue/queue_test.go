@@ -191,3 +191,27 @@ func TestQueue_ServesEachItemOnceInOrder(t *testing.T) {
 		t.Errorf("%d of %d items left the queue", len(left), len(items))
 	}
 }
+
+// A backlog builds up behind one request that waits two seconds, as for an election. Time is simulated.
+func TestQueue_StallBeforeFirstServiceIsNoOverload(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var q fairqueue.Queue[string, int]
+		path := []string{"shop"}
+		for i := range 30 {
+			q.Push(path, time.Millisecond, i)
+		}
+		time.Sleep(2 * time.Second)
+		q.Serve(q.Next())
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if !q.Admits(ctx, path, time.Millisecond) {
+			t.Error("a request was rejected after the stall")
+		}
+		time.Sleep(time.Second)
+		q.Serve(q.Next())
+		if q.Admits(ctx, path, time.Millisecond) {
+			t.Error("a request was admitted behind 28 others, at one per second")
+		}
+	})
+}

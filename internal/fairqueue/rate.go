@@ -10,20 +10,25 @@ const (
 	maxObservation = time.Second
 )
 
-// serviceRate measures the cost that a backlogged queue serves per time.
+// serviceRate measures the cost that a backlogged queue serves per time. The measurement starts with the first service,
+// because the time before it may be a stall that caused the backlog.
 type serviceRate struct {
-	last    time.Time // of the latest service, or the start of the measurement
+	last    time.Time // of the latest service; zero = none yet
 	elapsed time.Duration
 	served  time.Duration
 }
 
 // add records that an item was served now.
 func (r *serviceRate) add(cost time.Duration) {
+	now := time.Now()
+	if r.last.IsZero() {
+		r.last = now
+		return
+	}
 	if r.elapsed > maxObservation {
 		r.elapsed /= 2
 		r.served /= 2
 	}
-	now := time.Now()
 	r.elapsed += now.Sub(r.last)
 	r.served += cost
 	r.last = now

@@ -35,6 +35,13 @@ func (b *Batch) indexOf(group string) int {
 	return slices.IndexFunc(b.groups, func(part batchPart) bool { return part.group == group })
 }
 
+func (b *Batch) cost() (total time.Duration) {
+	for _, part := range b.groups {
+		total += part.cost
+	}
+	return total
+}
+
 func (b *Batch) costOf(group string) time.Duration {
 	if i := b.indexOf(group); i >= 0 {
 		return b.groups[i].cost

@@ -27,6 +27,10 @@ func (l Load) Add(other Load) Load {
 	return Load{Commands: l.Commands + other.Commands, Bytes: l.Bytes + other.Bytes, Work: l.Work + other.Work}
 }
 
+func (l Load) sub(other Load) Load {
+	return Load{Commands: l.Commands - other.Commands, Bytes: l.Bytes - other.Bytes, Work: l.Work - other.Work}
+}
+
 // Cost returns the estimated time for which the load occupies the log. Fair shares are measured in it.
 func (l Load) Cost() time.Duration {
 	return time.Duration(l.Commands)*costPerCommand + time.Duration(l.Bytes)*costPerByte + l.Work

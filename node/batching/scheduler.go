@@ -19,8 +19,8 @@ type queuedCommand = fairqueue.Item[string, *pendingCommand]
 type scheduler struct {
 	limits Limits
 
-	queue       fairqueue.Queue[string, *pendingCommand]
-	queuedBytes int
+	queue  fairqueue.Queue[string, *pendingCommand]
+	queued Load // of the commands in queue
 
 	batches   int                    // in flight
 	inFlight  map[string]groupFlight // by group; no zero values
@@ -35,9 +35,10 @@ type groupFlight struct {
 
 func errTooManyWrites() error { return fairqueue.ErrOverloaded("writes") }
 
-// admits reports whether a command of a flow can expect its turn in time.
+// admits reports whether a command of a flow can expect its turn in time. A backlog that fits into one batch is no
+// overload, even if a stall has just lowered the measured rate.
 func (s *scheduler) admits(ctx context.Context, f Flow, load Load) bool {
-	return s.queue.Admits(ctx, f.path(), load.Cost())
+	return s.limits.FitsBatch(s.queued.Add(load)) || s.queue.Admits(ctx, f.path(), load.Cost())
 }
 
 // enqueue queues a command, or returns nil if it is rejected. If the queue is full, commands of larger flows fail.
@@ -46,7 +47,7 @@ func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedComma
 		return nil
 	}
 	path, cost := p.flow.path(), p.load().Cost()
-	for s.queue.Len() >= s.limits.QueueCommands || s.queuedBytes+len(p.encoded) > s.limits.QueueBytes {
+	for s.queue.Len() >= s.limits.QueueCommands || s.queued.Bytes+len(p.encoded) > s.limits.QueueBytes {
 		if s.queue.Len() == 0 {
 			return nil
 		}
@@ -56,14 +57,14 @@ func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedComma
 		}
 		s.reject(victim)
 	}
-	s.queuedBytes += len(p.encoded)
+	s.queued = s.queued.Add(p.load())
 	return s.queue.Push(path, cost, p)
 }
 
 // remove takes a command out of the queue, unless it has left it already.
 func (s *scheduler) remove(item *queuedCommand) {
 	if s.queue.Remove(item) {
-		s.queuedBytes -= len(item.Value.encoded)
+		s.queued = s.queued.sub(item.Value.load())
 	}
 }
 
@@ -94,8 +95,8 @@ func (s *scheduler) startBatch() *Batch {
 		if len(b.commands) > 0 && !s.limits.FitsBatch(load) {
 			break
 		}
-		s.queue.Serve(next)
-		s.queuedBytes -= len(p.encoded)
+		s.queue.Start(next)
+		s.queued = s.queued.sub(p.load())
 		b.add(p)
 	}
 	if len(b.commands) == 0 {
@@ -124,5 +125,6 @@ func (s *scheduler) finishBatch(b *Batch) {
 		s.roundTrip = 0
 		return
 	}
+	s.queue.Finish(b.cost())
 	s.roundTrip = time.Since(b.started)
 }

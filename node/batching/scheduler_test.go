@@ -146,3 +146,55 @@ func TestOutbox_FullQueueEvictsLargestFlow(t *testing.T) {
 		}
 	})
 }
+
+// During an election, one group waits behind its batches in flight, while another still finds a free slot. The time
+// until then is no measure of the log's capacity.
+func TestOutbox_ElectionShedsNothingBesideAnotherGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		log, elected := newSlowLog(), time.Now().Add(2*time.Second)
+		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+			if wait := time.Until(elected); wait > 0 {
+				b.Requeue()
+				time.Sleep(wait)
+			}
+			log.deliver(b)
+		})
+		others := make(chan *outcomes)
+		go func() { others <- offer(o, "blog", 700*time.Millisecond, 1400*time.Millisecond) }()
+		if got := offer(o, "shop", 5*time.Millisecond, 5*time.Second); got.byCode[""] != 1000 {
+			t.Errorf("shop: got %v, want 1,000 successes", got.byCode)
+		}
+		if got := <-others; got.byCode[""] != 2 {
+			t.Errorf("blog: got %v, want 2 successes", got.byCode)
+		}
+	})
+}
+
+// The disk stalls for a second. The first batch to complete after that makes the log look slow, but the few commands
+// that wait all fit into the next batch. Time is simulated.
+func TestOutbox_StallShedsNothingThatFitsOneBatch(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		completion := map[string]time.Duration{
+			"wiki": 300 * time.Millisecond, "blog": 1300 * time.Millisecond, "shop": 1500 * time.Millisecond,
+		}
+		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+			commands := b.MarkSent()
+			time.Sleep(time.Until(start.Add(completion[b.Group()])))
+			commands.Complete(1, make([]*fsmpb.Result, len(commands)))
+		})
+		go offer(o, "wiki", time.Millisecond, time.Millisecond)
+		go offer(o, "blog", time.Millisecond, time.Millisecond)
+		go func() { // all that the group may have in flight
+			if _, _, err := o.Submit(batching.WithWork(t.Context(), 20*time.Millisecond), write("shop", 10)); err != nil {
+				t.Error(err)
+			}
+		}()
+		synctest.Wait()
+		if got := offer(o, "shop", 200*time.Millisecond, 2*time.Second); got.byCode[""] != 10 {
+			t.Errorf("got %v, want 10 successes", got.byCode)
+		}
+	})
+}
