@@ -48,9 +48,10 @@ func (c *Cluster) watchProgress(ctx context.Context) {
 		}
 		successor := tracker.observe(c.sampleProgress(ctx, round/2))
 		c.stalledFor.Store(int64(tracker.stalledFor))
+		stuck := time.Duration(tracker.stalledRounds)*round >= c.cfg.WriteTimeout // a paused process misses its rounds
 		switch {
 		case c.CheckHungDisk() != nil: // watchHungDisk and the write timeout handle it
-		case tracker.isDeposed() && tracker.stalledFor >= c.cfg.WriteTimeout:
+		case tracker.isDeposed() && stuck:
 			c.failFatally(newError(CodeClosed, "Raft has been stuck for %v and has missed an election; restart this node",
 				tracker.stalledFor.Round(time.Second)))
 			return

@@ -61,20 +61,30 @@ func (d *diskWriteWatchdog) write(op WriteOp, do func() error) error {
 		defer ended()
 		done <- d.writeWithFaultInjection(op, do)
 	}()
+	return d.await(op, d.timeout, done)
+}
 
-	timer := time.NewTimer(d.timeout)
-	defer timer.Stop()
-	select {
-	case err := <-done:
-		if err != nil {
-			return d.recordFailure(op, err)
+// timeoutTicks is the number of ticks in which a timeout is counted. A ticker drops the ticks that it misses, so a
+// paused process or virtual machine uses up only one, and does not take the pause for a hung disk.
+const timeoutTicks = 10
+
+// await waits for the result of a write, and records an error or a timeout as the store's failure.
+func (d *diskWriteWatchdog) await(op WriteOp, timeout time.Duration, done <-chan error) error {
+	ticker := time.NewTicker(max(1, timeout/timeoutTicks))
+	defer ticker.Stop()
+	for range timeoutTicks {
+		select {
+		case err := <-done:
+			if err != nil {
+				return d.recordFailure(op, err)
+			}
+			return d.firstFailure() // if another write failed meanwhile, this success cannot be trusted
+		case <-d.failed:
+			return d.firstFailure()
+		case <-ticker.C:
 		}
-		return d.firstFailure() // if another write failed meanwhile, this success cannot be trusted
-	case <-timer.C:
-		return d.recordFailure(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, d.timeout))
-	case <-d.failed:
-		return d.firstFailure()
 	}
+	return d.recordFailure(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
 }
 
 // writeAllowingFailure runs do on the caller's goroutine. An error is returned and is not fatal. It is for snapshots,
@@ -85,10 +95,9 @@ func (d *diskWriteWatchdog) writeAllowingFailure(op WriteOp, timeout time.Durati
 		return err
 	}
 	defer d.inFlight.Done()
-	watchdog := time.AfterFunc(timeout, func() {
-		_ = d.recordFailure(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
-	})
-	defer watchdog.Stop()
+	done := make(chan error)
+	defer close(done)
+	go func() { _ = d.await(op, timeout, done) }()
 	return d.writeWithFaultInjection(op, do)
 }
 
