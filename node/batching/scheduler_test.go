@@ -188,7 +188,8 @@ func TestOutbox_StallShedsNothingThatFitsOneBatch(t *testing.T) {
 		go offer(o, "wiki", time.Millisecond, time.Millisecond)
 		go offer(o, "blog", time.Millisecond, time.Millisecond)
 		go func() { // all that the group may have in flight
-			if _, _, err := o.Submit(batching.WithWork(t.Context(), 20*time.Millisecond), write("shop", 10)); err != nil {
+			ctx := batching.WithWork(t.Context(), 20*time.Millisecond)
+			if _, _, err := o.Submit(ctx, write("shop", 10)); err != nil {
 				t.Error(err)
 			}
 		}()
