@@ -93,18 +93,23 @@ func TestOutbox_OverloadKeepsGoodputAndSparesOthers(t *testing.T) {
 	}
 }
 
+// newOutboxDuringElection returns an outbox over a slowLog that has no leader for the next two seconds.
+func newOutboxDuringElection() *batching.CommandOutbox {
+	log, elected := newSlowLog(), time.Now().Add(2*time.Second)
+	return newOutbox(defaultLimits(), func(b *batching.Batch) {
+		if wait := time.Until(elected); wait > 0 {
+			b.Requeue()
+			time.Sleep(wait)
+		}
+		log.deliver(b)
+	})
+}
+
 // A backlog that built up without a leader is no overload: all of it is sent, and later writes are admitted.
 func TestOutbox_ElectionShedsNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		log, elected := newSlowLog(), time.Now().Add(2*time.Second)
-		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
-			if wait := time.Until(elected); wait > 0 {
-				b.Requeue()
-				time.Sleep(wait)
-			}
-			log.deliver(b)
-		})
+		o := newOutboxDuringElection()
 		if got := offer(o, "shop", 5*time.Millisecond, 5*time.Second); got.byCode[""] != 1000 {
 			t.Errorf("got %v, want 1,000 successes", got.byCode)
 		}
@@ -152,14 +157,7 @@ func TestOutbox_FullQueueEvictsLargestFlow(t *testing.T) {
 func TestOutbox_ElectionShedsNothingBesideAnotherGroup(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		log, elected := newSlowLog(), time.Now().Add(2*time.Second)
-		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
-			if wait := time.Until(elected); wait > 0 {
-				b.Requeue()
-				time.Sleep(wait)
-			}
-			log.deliver(b)
-		})
+		o := newOutboxDuringElection()
 		others := make(chan *outcomes)
 		go func() { others <- offer(o, "blog", 700*time.Millisecond, 1400*time.Millisecond) }()
 		if got := offer(o, "shop", 5*time.Millisecond, 5*time.Second); got.byCode[""] != 1000 {
