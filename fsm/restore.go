@@ -296,6 +296,7 @@ type recordDecoder struct {
 	storedUser      fsmpb.StoredUser
 	snapshotSession fsmpb.SnapshotSession
 	storedSession   fsmpb.StoredSession
+	storedValue     fsmpb.StoredValue
 }
 
 func (d *recordDecoder) decodeUser(record []byte) (*fsmpb.SnapshotUser, *session.Error) {
@@ -319,11 +320,17 @@ func (d *recordDecoder) decodeUser(record []byte) (*fsmpb.SnapshotUser, *session
 }
 
 func (d *recordDecoder) decodeSession(record []byte) (*fsmpb.SnapshotSession, *session.Error) {
-	m, s := &d.snapshotSession, &d.storedSession
+	m, s, v := &d.snapshotSession, &d.storedSession, &d.storedValue
 	*m = fsmpb.SnapshotSession{Session: s}
-	*s = fsmpb.StoredSession{KeyHash: s.KeyHash[:0], Id: s.Id[:0], Address: s.Address[:0], Attributes: s.Attributes[:0]}
+	*s = fsmpb.StoredSession{
+		KeyHash: s.KeyHash[:0], Id: s.Id[:0], Address: s.Address[:0], Attributes: s.Attributes[:0], Value: v,
+	}
+	*v = fsmpb.StoredValue{Name: v.Name[:0], Value: v.Value[:0]}
 	if err := unmarshalVT(record, m); err != nil {
 		return nil, err
+	}
+	if v.SizeVT() == 0 { // the record has none
+		s.Value = nil
 	}
 	return m, cmp.Or(
 		check.UTF8("user_agent", s.UserAgent),

@@ -99,6 +99,9 @@ func parseKey(text string) (*key, error) {
 // Enabled reports whether new data is encrypted.
 func (r Keyring) Enabled() bool { return len(r.keys) > 0 && r.keys[0].aead != nil }
 
+// IsEmpty reports whether the keyring has no keys. It then opens only unencrypted data.
+func (r Keyring) IsEmpty() bool { return len(r.keys) == 0 }
+
 // ID identifies the current key by 16 hexadecimal digits, or is None. It is not secret.
 func (r Keyring) ID() string {
 	if !r.Enabled() {

@@ -76,12 +76,12 @@ func (s encryptedSnapshots) Create(version raft.SnapshotVersion, index, term uin
 	return encryptedSink{file, stream}, nil
 }
 
-// Open implements raft.SnapshotStore. It reads the snapshot twice. The first pass authenticates all of it, and finds
-// the size of the plaintext, which Raft announces to followers.
+// Open implements raft.SnapshotStore. With keys, it reads the snapshot twice. The first pass authenticates all of it,
+// and finds the size of the plaintext, which Raft announces to followers.
 func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, source, err := s.open(id)
-	if err != nil {
-		return nil, nil, err
+	if err != nil || s.keys.IsEmpty() {
+		return meta, source, err
 	}
 	meta.Size, err = io.Copy(io.Discard, source)
 	if err := errors.Join(err, source.Close()); err != nil {
