@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -57,7 +58,7 @@ func (t *target) cpu() (time.Duration, error) {
 // usage is the total resource usage of a target's servers.
 type usage struct {
 	cpu       time.Duration
-	written   int64 // bytes, to storage
+	written   int64 // bytes, by all processes, to the disk of the data directories
 	allocated int64 // bytes, by the last node of Hydrastore, which is a follower; 0 for other products
 }
 
@@ -65,12 +66,8 @@ func (t *target) usage(ctx context.Context) (u usage, err error) {
 	if u.allocated, err = t.allocatedBytes(ctx); err != nil {
 		return u, err
 	}
-	for _, s := range t.servers {
-		written, err := s.procValue("io", "write_bytes")
-		if err != nil {
-			return u, err
-		}
-		u.written += written
+	if u.written, err = deviceBytesWritten(os.TempDir()); err != nil {
+		return u, err
 	}
 	u.cpu, err = t.cpu()
 	return u, err
