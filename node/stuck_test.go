@@ -6,30 +6,51 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The leader's apply goroutine blocks while it holds the state's lock.
-func TestStuckLeader_YieldsAndIsNotReady(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	lead := c.leader()
-	other := (lead + 1) % 3
+// blockApply makes the apply goroutine of node lead block with the state's lock, until release is called.
+func (c *testCluster) blockApply(lead int) (release func()) {
+	t := c.t
+	t.Helper()
 	app, err := c.nodes[lead].CreateApplication(t.Context(), operator, session.Application{Name: "shop"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := c.nodes[other].OpenKeyspace(t.Context(), contract.Call{Key: app.Key}, "")
+	conn, err := c.nodes[(lead+1)%3].OpenKeyspace(t.Context(), contract.Call{Key: app.Key}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	locked, release := context.WithCancel(t.Context())
-	defer release()
 	c.nodes[lead].OnKeyspaceEvent("shop", func() { <-locked.Done() })
 	publish := contract.Transaction{Commands: []contract.Command{{Name: "publish", Args: []string{"channel", "x"}}}}
 	if err := conn.Exec(t.Context(), []contract.Transaction{publish})[0].Err; err != nil {
 		t.Fatal(err)
 	}
+	return release
+}
+
+func TestLeader_ReplicatesNextEntryDuringApply(t *testing.T) {
+	t.Parallel()
+	const round = waitTimeout / 4 // a stuck leader yields after four, so it keeps leading until the login's deadline
+	c := startCluster(t, 3, func(_ int, config *node.Config) { config.Cluster.ElectionTimeout = round })
+	lead := c.leader()
+	defer c.blockApply(lead)()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*round)
+	defer cancel()
+	if _, err := c.nodes[(lead+1)%3].Login(ctx, operator, session.Login{User: "ada", Trusted: true}); err != nil {
+		t.Errorf("a login while the leader applies the previous entry: %v", err)
+	}
+}
+
+func TestStuckLeader_YieldsAndIsNotReady(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	lead := c.leader()
+	other := (lead + 1) % 3
+	release := c.blockApply(lead)
+	defer release()
 	if _, err := c.nodes[other].Login(t.Context(), operator, session.Login{User: "ada", Trusted: true}); err != nil {
 		t.Fatalf("a login at another node: %v", err)
 	}

@@ -1,12 +1,15 @@
 package node_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // A node with a different gossip key never joins. Every response gives the reason, including that of "hydrastore
@@ -38,4 +41,35 @@ func TestJoin_ReportsGossipKeyMismatch(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestRestart_ReadinessReportsProgress(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, nil)
+	const entries = 150 // Raft applies at most 64 at once
+	for range entries {
+		if _, err := c.nodes[0].Login(t.Context(), operator, session.Login{User: "ada", Trusted: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.stop(0)
+	paused, resume := context.WithCancel(t.Context())
+	defer resume()
+	var batches atomic.Int32
+	c.setup = func(_ int, config *node.Config) {
+		config.Cluster.Faults.Apply = func() {
+			if batches.Add(1) == 2 {
+				<-paused.Done()
+			}
+		}
+	}
+	c.start(0)
+	testutil.Eventually(t, "readiness to report the replay", func() error {
+		if err := c.nodes[0].Ready(false); err == nil || !strings.Contains(err.Error(), "it is replaying the log (") {
+			return fmt.Errorf("got: %w", err)
+		}
+		return nil
+	})
+	resume()
+	c.awaitReady(0)
 }
