@@ -40,10 +40,11 @@ const (
 	MaxTimeout          = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
 	// MaxSessionKeyTTL is what a longer TTL of a session key is shortened to. It fits a time.Duration, and exceeds the
 	// 2^32 seconds that libraries use for "never".
-	MaxSessionKeyTTL = 200 * 365 * 24 * time.Hour
-	MinIdleTimeout   = time.Second
-	MaxRetiredKeys   = 16        // earlier keys remembered per session
-	MaxRotateGrace   = time.Hour // upper bound of a policy's rotate_grace_s
+	MaxSessionKeyTTL  = 200 * 365 * 24 * time.Hour
+	MinIdleTimeout    = time.Second
+	MaxTimestampBytes = 32        // of a timestamp in a session's value that a touch can advance
+	MaxRetiredKeys    = 16        // earlier keys remembered per session
+	MaxRotateGrace    = time.Hour // upper bound of a policy's rotate_grace_s
 )
 
 const (

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile/payload"
 )
@@ -22,6 +23,9 @@ type TimestampChange struct {
 // timestamps that are stored as text or as 64-bit big-endian integers, and not within base64 or compressed data.
 func (c *SessionKeyClassifier) TimestampChanges(field, before, after string) (changes []TimestampChange) {
 	if c.rules == nil || len(c.rules.timestamps) == 0 || len(before) != len(after) {
+		return nil
+	}
+	if countDifferences(before, after) > len(c.rules.timestamps) { // as in most saves, which are then not decoded
 		return nil
 	}
 	old, next := c.rules.readTimestamps(field, before), c.rules.readTimestamps(field, after)
@@ -44,6 +48,17 @@ func (c *SessionKeyClassifier) TimestampChanges(field, before, after string) (ch
 		return nil
 	}
 	return changes
+}
+
+// countDifferences returns how many timestamps are needed to cover the bytes in which two texts of equal length differ.
+func countDifferences(before, after string) (count int) {
+	for at := 0; at < len(before); at++ {
+		if before[at] != after[at] {
+			count++
+			at += contract.MaxTimestampBytes - 1
+		}
+	}
+	return count
 }
 
 // readTimestamps returns the text at each timestamp path, "" where there is not exactly one. It returns nil if the

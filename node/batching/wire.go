@@ -1,6 +1,10 @@
 package batching
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
 
 // Field numbers of fsmpb.Entry and fsmpb.Batch. Batches stay encoded from the submitting node to the log entry: the
 // leader only concatenates them and never decodes other nodes' commands. wire_test.go checks these numbers against the
@@ -25,11 +29,7 @@ func AppendEncodedBatch(dst []byte, originNodeID string, incarnation, number uin
 	dst = protowire.AppendString(dst, originNodeID)
 	dst = appendUint(dst, batchIncarnation, incarnation)
 	dst = appendUint(dst, batchNumber, number)
-	for _, c := range commands {
-		dst = protowire.AppendTag(dst, batchCommands, protowire.BytesType)
-		dst = protowire.AppendBytes(dst, c)
-	}
-	return dst
+	return appendMessages(dst, batchCommands, commands)
 }
 
 // AppendEncodedEntry appends an encoded fsmpb.Entry of encoded batches.
@@ -37,11 +37,7 @@ func AppendEncodedEntry(dst []byte, formatLevel uint32, clockMS int64, epoch uin
 	dst = appendUint(dst, entryFormatLevel, uint64(formatLevel))
 	dst = appendUint(dst, entryClockMS, uint64(clockMS))
 	dst = appendUint(dst, entryEpoch, epoch)
-	for _, b := range batches {
-		dst = protowire.AppendTag(dst, entryBatches, protowire.BytesType)
-		dst = protowire.AppendBytes(dst, b)
-	}
-	return dst
+	return appendMessages(dst, entryBatches, batches)
 }
 
 // AppendEncodedExpiryEntry appends an encoded fsmpb.Entry that only removes up to maxSessions expired sessions. clockMS
@@ -53,6 +49,20 @@ func AppendEncodedExpiryEntry(dst []byte, formatLevel uint32, clockMS int64, epo
 // AppendEncodedWallOffset appends the field wall_offset_ms to an encoded fsmpb.Entry.
 func AppendEncodedWallOffset(entry []byte, offsetMS int64) []byte {
 	return appendUint(entry, entryWallOffset, protowire.EncodeZigZag(offsetMS))
+}
+
+// appendMessages appends encoded messages as a repeated field. It grows dst only once.
+func appendMessages(dst []byte, field protowire.Number, messages [][]byte) []byte {
+	size := 0
+	for _, m := range messages {
+		size += protowire.SizeTag(field) + protowire.SizeBytes(len(m))
+	}
+	dst = slices.Grow(dst, size)
+	for _, m := range messages {
+		dst = protowire.AppendTag(dst, field, protowire.BytesType)
+		dst = protowire.AppendBytes(dst, m)
+	}
+	return dst
 }
 
 func appendUint(dst []byte, field protowire.Number, value uint64) []byte {

@@ -97,7 +97,7 @@ func (t *batchAttemptTracker) Begin(
 	if a == nil {
 		return 0, nil
 	}
-	return a.number, func() batchAttemptOutcome { <-a.decided; return a.outcome }
+	return a.number, func() batchAttemptOutcome { <-a.pending.Done(); return a.outcome }
 }
 
 // Applied, Established, Restored and Oldest expose its methods.

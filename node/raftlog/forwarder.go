@@ -82,7 +82,7 @@ func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Lea
 			}
 		}
 		select {
-		case <-a.decided:
+		case <-a.pending.Done():
 			return a.outcome
 		case <-time.After(pause):
 		case <-f.log.stopped:
@@ -109,16 +109,8 @@ func (f *batchForwarder) submit(
 	if lead.Self {
 		return f.submitLocal(a, request)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), submitTimeout)
+	ctx, cancel := context.WithTimeout(a.pending, submitTimeout) // the local log may decide the outcome first
 	defer cancel()
-	go func() { // the local log may decide the outcome first
-		select {
-		case <-a.decided:
-		case <-f.log.stopped:
-		case <-ctx.Done():
-		}
-		cancel()
-	}()
 	payload, err := proto.Marshal(request)
 	if err != nil {
 		return statusUnsent
@@ -164,7 +156,7 @@ func (f *batchForwarder) submitLocal(a *batchSubmitAttempt, request *nodepb.Subm
 	item := f.log.inbox.submit(f.log.cluster.NodeID(), request)
 	select {
 	case <-item.done:
-	case <-a.decided:
+	case <-a.pending.Done():
 		return statusUnknown
 	case <-f.log.stopped:
 		return statusUnknown

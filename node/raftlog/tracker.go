@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"context"
 	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -9,7 +10,7 @@ import (
 )
 
 // batchSubmitAttempt is one submission of a batch, with one sequence number and to the leader of one Raft term (epoch).
-// Only the last three fields change.
+// Only unverifiable and outcome change.
 type batchSubmitAttempt struct {
 	number   uint64
 	epoch    uint64
@@ -17,8 +18,10 @@ type batchSubmitAttempt struct {
 	commands batching.Commands
 
 	unverifiable bool                // a snapshot skipped log entries that may have held this batch
-	outcome      batchAttemptOutcome // set before decided is closed, once
-	decided      chan struct{}       // closed when the outcome is known
+	outcome      batchAttemptOutcome // set before pending is canceled, once
+
+	pending    context.Context // canceled when the outcome is known
+	endPending context.CancelFunc
 }
 
 // batchAttemptOutcome is the result of an attempt.
@@ -58,9 +61,8 @@ func (t *batchAttemptTracker) begin(b *batching.Batch, epoch uint64) *batchSubmi
 		return nil
 	}
 	t.lastNumber++
-	a := &batchSubmitAttempt{
-		number: t.lastNumber, epoch: epoch, group: b.Group(), commands: commands, decided: make(chan struct{}),
-	}
+	a := &batchSubmitAttempt{number: t.lastNumber, epoch: epoch, group: b.Group(), commands: commands}
+	a.pending, a.endPending = context.WithCancel(context.Background())
 	t.waiting[a.number] = a
 	return a
 }
@@ -82,7 +84,7 @@ func (t *batchAttemptTracker) setOutcomeLocked(
 	}
 	a.outcome = f
 	delete(t.waiting, a.number)
-	close(a.decided)
+	a.endPending()
 	return f, true
 }
 

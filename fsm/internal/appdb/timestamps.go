@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -14,7 +15,6 @@ import (
 // Bounds of a TimestampUpdate. They are part of the log format.
 const (
 	maxTimestampChanges    = 2
-	maxTimestampBytes      = 32
 	maxTimestampFieldBytes = 64
 )
 
@@ -83,7 +83,7 @@ func CheckTimestampUpdate(u *fsmpb.TimestampUpdate) *session.Error {
 	)
 	for _, c := range u.Changes {
 		err = cmp.Or(err,
-			check.LenRange("changes.new", c.New, 1, maxTimestampBytes),
+			check.LenRange("changes.new", c.New, 1, contract.MaxTimestampBytes),
 			check.Len("changes.old", c.Old, len(c.New)),
 			check.That("changes.new", bytes.Compare(c.Old, c.New) < 0, "is not later than old"),
 		)

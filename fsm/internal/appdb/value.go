@@ -46,40 +46,49 @@ func encodeValue(v keyspace.Value) []byte {
 	return blob
 }
 
-// decodeValue copies a value out of a blob. It returns nil if the blob is malformed.
-func decodeValue(blob []byte) keyspace.Value {
+// decodeValue returns the value of a blob, whose memory it shares, or nil if the blob is malformed.
+func decodeValue(blob string) keyspace.Value {
 	if len(blob) == 0 || len(blob) > maxValueBlob {
 		return nil
 	}
-	t, data := blobValueType(blob[0]), string(blob[1:])
+	t, data := blobValueType(blob[0]), blob[1:]
 	if t == keyspace.TypeString {
 		return keyspace.String(data)
 	}
-	var elements []string
-	for len(data) > 0 {
-		length, n := binary.Uvarint(blob[len(blob)-len(data):])
-		if n <= 0 || length > uint64(len(data)-n) {
+	elements := make([]string, 0, countElements(blob))
+	for data != "" {
+		element, rest, ok := cutElement(data)
+		if !ok {
 			return nil
 		}
-		end := n + int(length)
-		elements = append(elements, data[n:end])
-		data = data[end:]
+		elements = append(elements, element)
+		data = rest
 	}
 	v, _ := keyspace.AppendElements(nil, t, elements)
 	return v
 }
 
+// cutElement splits the data of a blob after its first element. ok is false if that is malformed.
+func cutElement(data string) (element, rest string, ok bool) {
+	length, n := binary.Uvarint([]byte(data[:min(len(data), binary.MaxVarintLen64)]))
+	if n <= 0 || length > uint64(len(data)-n) {
+		return "", "", false
+	}
+	end := n + int(length)
+	return data[n:end], data[end:], true
+}
+
 // countElements returns the number of elements of a blob that is not empty, up to the first malformed one.
-func countElements(blob []byte) (count int) {
+func countElements(blob string) (count int) {
 	if blobValueType(blob[0]) == keyspace.TypeString {
 		return 1
 	}
-	for data := blob[1:]; len(data) > 0; count++ {
-		length, n := binary.Uvarint(data)
-		if n <= 0 || length > uint64(len(data)-n) {
+	for data := blob[1:]; data != ""; count++ {
+		_, rest, ok := cutElement(data)
+		if !ok {
 			break
 		}
-		data = data[n+int(length):]
+		data = rest
 	}
 	return count
 }
@@ -94,7 +103,7 @@ func isValidValue(v compress.Value) bool {
 	if v.IsCompressed() {
 		return t.Valid()
 	}
-	return t == keyspace.TypeString || decodeValue(v) != nil
+	return t == keyspace.TypeString || decodeValue(string(v)) != nil
 }
 
 const (

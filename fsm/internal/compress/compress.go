@@ -13,6 +13,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"sync"
 )
 
 // Value is the stored form of an original, whose first byte is a tag without compressedBit. It is either the original
@@ -63,31 +64,36 @@ func (v Value) OriginalLen() int {
 	return int(binary.LittleEndian.Uint16(v[1:]))
 }
 
-// Decode returns the original, which may share memory with v, or ErrMalformed.
-func (v Value) Decode() ([]byte, error) {
+// decodeBuffers holds the buffers in which Decode builds an original, so that it allocates only its result.
+var decodeBuffers = sync.Pool{New: func() any { return new([MaxBytes]byte) }}
+
+// Decode returns a copy of the original, or ErrMalformed.
+func (v Value) Decode() (string, error) {
 	if !v.HasValidHeader() {
-		return nil, ErrMalformed
+		return "", ErrMalformed
 	}
 	if !v.IsCompressed() {
-		return v, nil
+		return string(v), nil
 	}
+	buffer := decodeBuffers.Get().(*[MaxBytes]byte)
+	defer decodeBuffers.Put(buffer)
 	length := v.OriginalLen()
-	original := append(make([]byte, 0, length), v.Tag())
+	original := append(buffer[:0], v.Tag())
 	for ops := []byte(v[headerBytes:]); len(ops) > 0; {
 		head, n := binary.Uvarint(ops)
 		if n <= 0 || head/opKinds > uint64(length-len(original)) {
-			return nil, ErrMalformed
+			return "", ErrMalformed
 		}
 		var ok bool
 		original, ops, ok = decodeOperation(original, ops[n:], head)
 		if !ok || len(original) > length {
-			return nil, ErrMalformed
+			return "", ErrMalformed
 		}
 	}
 	if len(original) != length {
-		return nil, ErrMalformed
+		return "", ErrMalformed
 	}
-	return original, nil
+	return string(original), nil
 }
 
 // decodeOperation appends the output of an operation to dst, and returns what follows the operation in src. head is its

@@ -57,7 +57,7 @@ func roundTrip(t testing.TB, data []byte) int {
 	original := tagged(data)
 	v := compress.Encode(original)
 	decoded, err := v.Decode()
-	if err != nil || !bytes.Equal(decoded, original) || v.Tag() != original[0] || v.OriginalLen() != len(original) {
+	if err != nil || decoded != string(original) || v.Tag() != original[0] || v.OriginalLen() != len(original) {
 		t.Errorf("a value of %d bytes changed: %.40q", len(original), original)
 	}
 	if len(v) > len(original) {
