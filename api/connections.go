@@ -19,9 +19,20 @@ const maxOperatorConnections = 256
 // stalledWrite is how long a client may leave a response unread before its connection counts as idle.
 const stalledWrite = time.Second
 
-// connContext lets the requests of a connection tell its limiter when they wait for the client.
+// slowRequest is how long a request may take before its connection counts as idle. To keep 4,096 connections in use
+// with faster ones, a client needs more requests a second than a node serves.
+const slowRequest = 250 * time.Millisecond
+
+// connContext lets the requests of a connection tell its limiter when they wait for the client. It also cancels them
+// at an eviction, which net/http does not notice once a pipelined request has arrived.
 func connContext(ctx context.Context, conn net.Conn) context.Context {
-	return httpx.WithLimitedConn(ctx, unwrapLimitedConn(conn))
+	limited := unwrapLimitedConn(conn)
+	if limited == nil {
+		return ctx
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(limited.Context(), cancel)
+	return httpx.WithLimitedConn(ctx, limited)
 }
 
 // trackConnState tells the connection limiter which connections are idle. net/http reports a connection as active once
@@ -35,8 +46,12 @@ func (s *Server) trackConnState(conn net.Conn, state http.ConnState) {
 	if state != http.StateActive && state != http.StateIdle {
 		return
 	}
-	if limited := unwrapLimitedConn(conn); limited != nil {
-		limited.SetInUse(state == http.StateActive)
+	switch limited := unwrapLimitedConn(conn); {
+	case limited == nil:
+	case state == http.StateActive:
+		limited.BeginRequest()
+	default:
+		limited.SetInUse(false)
 	}
 }
 

@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // A subnet at its connection limit blocks neither other subnets nor its active clients.
@@ -141,4 +144,29 @@ func TestConnections_EvictUnfinishedBodies(t *testing.T) {
 			wantResponse(t, connect(t, address))
 		})
 	}
+}
+
+// A request that waits in the server, for a min_index or in a queue, cannot keep its connection. It also ends with it.
+func TestConnections_EvictWaitingRequests(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, longTimeouts, func(c *api.Config) { c.MaxConnections = 1 })
+	address := serve(t, h)
+	entered, ended := make(chan struct{}, 2), make(chan struct{}, 2)
+	h.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
+		entered <- struct{}{}
+		<-ctx.Done()
+		ended <- struct{}{}
+		return contract.ErrNoQuorum()
+	})
+	waiting := startRequest(t, address, "GET", "/v1/session", h.user.Reveal(), 0, "")
+	<-entered
+	_, _ = io.WriteString(waiting, "G") // net/http stops watching the connection
+	testutil.Eventually(t, "a response on a new connection", func() bool {
+		conn := connect(t, address)
+		defer conn.Close()
+		_, _ = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
+		_, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		return err == nil
+	})
+	testutil.Eventually(t, "the end of the evicted request", func() bool { return len(ended) > 0 })
 }

@@ -33,35 +33,48 @@ var (
 // errors and panics to problem documents, records metrics and writes the access log.
 func (rt *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
-		started := time.Now()
-		rt.server.metrics.inFlight.Inc()
-		defer rt.server.metrics.inFlight.Dec()
-
-		if !rt.operator {
-			rt.server.warnUntrustedProxy(c.Request())
+		if r := c.Request(); r.ProtoMajor > 1 { // overlapping streams keep the connection in use; see http2Quota
+			httpx.AllowLongRequest(r)
 		}
-		id := rt.server.requestIDs.reuseOrGenerate(c.Request())
-		header := c.Response().Header()
-		header[httpx.HeaderRequestID] = []string{id}
-		header[echo.HeaderCacheControl] = valueNoStore
-		header[echo.HeaderXContentTypeOptions] = valueNoSniff
-
-		if r := c.Request(); r.ContentLength != 0 || r.Header[rest.HeaderSession] != nil {
-			// It may call the service several times.
-			c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
-		}
-		if r := c.Request(); !isCheck(r.Method, c.Path()) {
-			ctx, slot := contract.WithRequestSlot(r.Context(), r.Method)
-			defer slot.Release()
-			c.SetRequest(r.WithContext(ctx))
-		}
-		var code session.Code
-		if err := rt.callWithRecover(c, next); err != nil {
-			code = rt.writeError(c, id, rt.explainMissingConsole(c, err))
-		}
-		rt.logAndCountRequest(c, id, code, time.Since(started))
+		code := rt.serveRequest(c, next)
+		rt.paceRejection(c.Request(), code)
 		return nil
 	}
+}
+
+// serveRequest returns the code of the request's error, or "".
+func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Code {
+	started := time.Now()
+	rt.server.metrics.inFlight.Inc()
+	defer rt.server.metrics.inFlight.Dec()
+
+	if !rt.operator {
+		rt.server.warnUntrustedProxy(c.Request())
+	}
+	id := rt.server.requestIDs.reuseOrGenerate(c.Request())
+	header := c.Response().Header()
+	header[httpx.HeaderRequestID] = []string{id}
+	header[echo.HeaderCacheControl] = valueNoStore
+	header[echo.HeaderXContentTypeOptions] = valueNoSniff
+
+	if r := c.Request(); r.ContentLength != 0 || r.Header[rest.HeaderSession] != nil {
+		// It may call the service several times.
+		c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
+	}
+	if r := c.Request(); !isCheck(r.Method, c.Path()) {
+		ctx, slot := contract.WithRequestSlot(r.Context(), r.Method)
+		defer slot.Release()
+		c.SetRequest(r.WithContext(ctx))
+	}
+	var code session.Code
+	if err := rt.callWithRecover(c, next); err != nil {
+		code = rt.writeError(c, id, rt.explainMissingConsole(c, err))
+	}
+	if failure, failed := c.Get(failureKey).(session.Code); failed && code == "" {
+		code = failure
+	}
+	rt.logAndCountRequest(c, id, code, time.Since(started))
+	return code
 }
 
 // isCheck reports whether a request only checks a session. Checks are cheap, and one page view can cause many at once.
@@ -154,9 +167,6 @@ func (rt *router) logAndCountRequest(c echo.Context, requestID string, code sess
 	var protocolAttrs []slog.Attr
 	m := rt.mounted[route]
 	if m != nil {
-		if failure, failed := c.Get(failureKey).(session.Code); failed && code == "" {
-			code = failure
-		}
 		protocolAttrs = rt.countProtocolOperation(c, m, code)
 	}
 

@@ -35,6 +35,8 @@ type router struct {
 	rest      *rest.Handler
 	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
+
+	rejections fairqueue.RejectionPacer
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {

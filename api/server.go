@@ -73,7 +73,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	}
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrustedProxy,
-		StalledWrite: stalledWrite, IdleBytes: idleBytes,
+		StalledWrite: stalledWrite, SlowRequest: slowRequest, IdleBytes: idleBytes, TLS: s.tls != nil,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -139,7 +139,7 @@ func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer,
 // separate limit, so that a flood at the public listener does not lock admins out.
 func (s *Server) ServeAdmin(l net.Listener) error {
 	limiter := connlimit.New(connlimit.Limits{
-		Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes,
+		Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes, TLS: s.tls != nil,
 	})
 	return s.serveTCP(s.adminServer, limiter, l)
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,7 +18,8 @@ type sharedApplicationState struct {
 	createdAt time.Time
 	held      int64 // guarded by budget.mu
 
-	overdraft atomic.Int64 // bytes of unsent replies that did not fit into the budget
+	overdraft  atomic.Int64 // bytes of unsent replies that did not fit into the budget
+	rejections fairqueue.RejectionPacer
 
 	logins, commands, blocked atomic.Int64
 	logged                    sync.Map // of unsupportedError, a fixed set

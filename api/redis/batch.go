@@ -29,10 +29,11 @@ type pipelineBatch struct {
 	pending      []pendingReply
 	transactions []contract.Transaction // one for each reply that needs the keyspace
 	held         int
+	overBudget   bool // a reply could not be charged
 }
 
 func (b *pipelineBatch) isFull() bool {
-	return len(b.pending) >= maxBatchReplies || b.held >= maxBatchBytes
+	return b.overBudget || len(b.pending) >= maxBatchReplies || b.held >= maxBatchBytes
 }
 
 // pendingReply produces one reply.
@@ -62,8 +63,16 @@ func (c *conn) addPendingReply(p pendingReply, t contract.Transaction) {
 	c.batch.held += p.held
 }
 
+// readyReplyBytes is the charge for a reply that is known: a pendingReply in a slice that doubles, and an error text.
+const readyReplyBytes = 768
+
 // enqueueReadyReply sends a reply or an error after the replies to all earlier commands.
 func (c *conn) enqueueReadyReply(r request, reply keyspace.Reply, err error) {
+	if c.account.reserve(readyReplyBytes, buffering) {
+		c.batch.held += readyReplyBytes
+	} else {
+		c.batch.overBudget = true
+	}
 	c.addPendingReply(pendingReply{request: r, reply: reply, err: err}, contract.Transaction{})
 }
 

@@ -37,6 +37,7 @@ type conn struct {
 	cancel             context.CancelFunc
 	loginBy, commandBy time.Time
 	closing            bool // no further command is executed
+	shed               bool // a command was rejected for overload since the last read
 
 	keyspace     contract.Keyspace       // nil before AUTH
 	app          *sharedApplicationState // nil before AUTH
@@ -176,6 +177,7 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		return n, nil
 	}
 	c.flush()
+	c.pauseIfShed()
 	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.shouldStopBlocking(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {
 			c.markUsed()
@@ -186,6 +188,15 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		}
 	}
 	return 0, net.ErrClosed
+}
+
+// pauseIfShed leaves further commands unread for a moment if the application gets many rejections. The replies have
+// been sent, so a client that backs off by itself notices nothing.
+func (c *conn) pauseIfShed() {
+	if c.shed && c.app != nil && !c.shouldStopBlocking() {
+		c.app.rejections.Pause(c.server.ctx)
+	}
+	c.shed = false
 }
 
 func deadlinePassed(deadline time.Time) bool {

@@ -71,7 +71,7 @@ func New(config Config, service Service) (*Server, error) {
 	}
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
-		MinAge: timeToAuthenticate,
+		MinAge: timeToAuthenticate, TLS: s.tls != nil,
 	})
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")
 	s.parseSlots = newParseSlots()

@@ -25,7 +25,7 @@ func newConnectionShares(maxConnections int) *connectionShares {
 	return &connectionShares{max: max(1, maxConnections-loginSlots), byApp: map[string]map[*conn]struct{}{}}
 }
 
-// add counts a new connection of an application. Beyond the limit, it dismisses the longest-idle connection of the
+// add counts a new connection of an application. Beyond the limit, it dismisses a long-idle connection of the
 // application that has the most, and returns that application and its number of connections. A tie goes against the
 // new connection's application.
 func (s *connectionShares) add(application string, c *conn) (largest string, connections int) {
@@ -53,10 +53,19 @@ func (s *connectionShares) add(application string, c *conn) (largest string, con
 	return largest, connections
 }
 
+// idleSamples is how many connections longestIdle compares. Visiting thousands would cost more than the rest of a login.
+const idleSamples = 64
+
+// longestIdle returns the longest-idle one of a random sample of connections.
 func longestIdle(conns map[*conn]struct{}) (idlest *conn) {
+	sampled := 0
 	for c := range conns {
 		if idlest == nil || c.lastUse.Load() < idlest.lastUse.Load() {
 			idlest = c
+		}
+		sampled++
+		if sampled == idleSamples {
+			break
 		}
 	}
 	return idlest

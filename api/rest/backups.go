@@ -25,6 +25,7 @@ func (h *Handler) backup(c echo.Context, call contract.Call) error {
 		return err
 	}
 	defer backup.Release()
+	httpx.AllowLongRequest(c.Request())
 	c.Response().Header().Set(echo.HeaderContentType, backupType)
 	if c.Request().Method == http.MethodHead {
 		c.Response().WriteHeader(http.StatusOK)

@@ -37,6 +37,7 @@ func (h *Handler) events(c echo.Context, call contract.Call, p apiv1.EventsParam
 		return err
 	}
 	defer stream.Close()
+	httpx.AllowLongRequest(c.Request())
 	header := c.Response().Header()
 	header.Set(echo.HeaderContentType, eventsType)
 	header.Set("X-Accel-Buffering", "no") // nginx would buffer events

@@ -1,19 +1,24 @@
 // Package connlimit keeps one client from taking all connections of a port.
 //
-// A connection is either in use or idle. When a limit is reached, a new connection evicts the one that has been idle
-// longest. A connection in use counts as idle while the server waits for its client. Pinned connections are never
-// evicted.
+// A connection is either in use or idle. When a limit is reached, a new connection evicts one of those that have been
+// idle longest. A connection in use counts as idle while the server waits for its client, or once its request is slow.
+// Pinned connections are never evicted.
+//
+// The processors are shared, too: TLS handshakes, long headers and pipelined requests take turns by subnet.
 package connlimit
 
 import (
 	"container/list"
+	"context"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/clientnet"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // Limits configures a Limiter.
@@ -27,6 +32,9 @@ type Limits struct {
 	Trusted func(netip.Addr) bool
 	// StalledWrite is how long a write may block before its connection counts as idle. 0 means forever.
 	StalledWrite time.Duration
+	// SlowRequest is how long a connection may be in use before it counts as idle, unless Conn.AllowLongUse is called.
+	// Otherwise requests that wait in the server could take all connections. 0 means forever.
+	SlowRequest time.Duration
 	// MinAge protects a new connection from eviction, so that its client can authenticate however fast others connect.
 	// Add waits meanwhile, and further connections stay in the listen backlog. 0 means no protection.
 	MinAge time.Duration
@@ -34,6 +42,8 @@ type Limits struct {
 	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than IdleBytes.
 	// 0 means no limit.
 	IdleBytes int64
+	// TLS says that connections begin with a TLS handshake. Until one is in use or pinned, each read waits for a turn.
+	TLS bool
 }
 
 // Limiter holds the open connections of one port. It is safe for concurrent use.
@@ -43,6 +53,8 @@ type Limiter struct {
 	evicted  atomic.Uint64
 	rejected atomic.Uint64
 	received atomic.Int64 // the sum of Conn.received
+	turns    *fairqueue.Semaphore
+	yield    func() // runtime.Gosched
 
 	mu      sync.Mutex
 	open    int
@@ -60,7 +72,9 @@ func New(limits Limits) *Limiter {
 	if limits.PerSubnet == 0 {
 		limits.PerSubnet = limits.Total
 	}
-	return &Limiter{limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{}}
+	return &Limiter{
+		limits: limits, started: time.Now(), turns: newTurns(), yield: runtime.Gosched, subnets: map[subnetKey]*list.List{},
+	}
 }
 
 // Stats holds the current number of open connections, and counters since New.
@@ -104,14 +118,19 @@ type Conn struct {
 	limiter *Limiter
 	key     subnetKey
 	added   time.Time
-	inUse   atomic.Bool
+	ctx     context.Context // canceled when the connection closes
+	cancel  context.CancelFunc
 
-	closed    atomic.Bool
+	inUse, pinned atomic.Bool
+	established   atomic.Bool // it has been in use or pinned
+
 	received  atomic.Int64 // bytes since the connection was last in use; see Limits.IdleBytes
 	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
+	slowAt    atomic.Int64 // likewise for the current use
 
 	// Guarded by limiter.mu.
 	inAll, inSubnet *list.Element // nil while the connection is pinned, and after its removal
+	subnet          *list.List    // of inSubnet
 	waits           int           // calls of BeginWait without EndWait
 	removed         bool
 
@@ -126,6 +145,7 @@ const admitRetryDelay = 2 * time.Millisecond
 // blocks for up to Limits.MinAge.
 func (lim *Limiter) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
 		time.Sleep(min(admitRetryDelay, time.Until(end)))
@@ -162,12 +182,12 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 	}
 	switch {
 	case !c.key.trusted && subnet.Len() >= lim.limits.PerSubnet:
-		if victim = oldestIdle(subnet); victim == nil {
+		if victim = lim.chooseVictimLocked(subnet); victim == nil {
 			return nil, false
 		}
 	case lim.open >= lim.limits.Total:
-		if victim = oldestIdle(&lim.all); victim == nil {
-			victim = oldestIdle(subnet)
+		if victim = lim.chooseVictimLocked(&lim.all); victim == nil {
+			victim = lim.chooseVictimLocked(subnet)
 		}
 		if victim == nil {
 			return nil, false
@@ -182,19 +202,30 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 	return victim, true
 }
 
-// oldestIdle returns the longest-idle connection, or nil if all are in use or new. The caller holds the limiter's lock.
-func oldestIdle(conns *list.List) *Conn {
-	for e := conns.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*Conn); c.isEvictableLocked() {
-			return c
+// candidateDivisor makes the longest-idle sixteenth of Limits.Total the candidates for eviction.
+const candidateDivisor = 16
+
+// chooseVictimLocked returns the candidate whose subnet has the most connections, so that a flood displaces its own
+// before the idle ones of other clients. It returns nil if all are in use or new.
+func (lim *Limiter) chooseVictimLocked(conns *list.List) (victim *Conn) {
+	now, candidates := time.Now(), max(1, lim.limits.Total/candidateDivisor)
+	for e := conns.Front(); e != nil && candidates > 0; e = e.Next() {
+		c := e.Value.(*Conn)
+		if !c.isEvictableLocked(now) {
+			continue
+		}
+		candidates--
+		if victim == nil || c.subnet.Len() > victim.subnet.Len() {
+			victim = c
 		}
 	}
-	return nil
+	return victim
 }
 
-func (c *Conn) isEvictableLocked() bool {
-	idle := !c.inUse.Load() || c.waits > 0 || c.isWriteStalled()
-	return idle && time.Since(c.added) >= c.limiter.limits.MinAge
+func (c *Conn) isEvictableLocked(now time.Time) bool {
+	lim := c.limiter
+	idle := !c.inUse.Load() || c.waits > 0 || lim.hasPassed(&c.stalledAt, now) || lim.hasPassed(&c.slowAt, now)
+	return idle && now.Sub(c.added) >= lim.limits.MinAge
 }
 
 // enlistLocked makes c the last candidate for eviction.
@@ -202,7 +233,8 @@ func (lim *Limiter) enlistLocked(c *Conn) {
 	if lim.subnets[c.key] == nil {
 		lim.subnets[c.key] = list.New()
 	}
-	c.inSubnet = lim.subnets[c.key].PushBack(c)
+	c.subnet = lim.subnets[c.key]
+	c.inSubnet = c.subnet.PushBack(c)
 	lim.moveToBackLocked(c)
 }
 
@@ -211,7 +243,7 @@ func (lim *Limiter) moveToBackLocked(c *Conn) {
 	if c.inSubnet == nil {
 		return
 	}
-	lim.subnets[c.key].MoveToBack(c.inSubnet)
+	c.subnet.MoveToBack(c.inSubnet)
 	switch {
 	case c.inAll != nil:
 		lim.all.MoveToBack(c.inAll)
@@ -225,9 +257,8 @@ func (lim *Limiter) delistLocked(c *Conn) {
 	if c.inSubnet == nil {
 		return
 	}
-	subnet := lim.subnets[c.key]
-	subnet.Remove(c.inSubnet)
-	if subnet.Len() == 0 {
+	c.subnet.Remove(c.inSubnet)
+	if c.subnet.Len() == 0 {
 		delete(lim.subnets, c.key)
 	}
 	if c.inAll != nil {
@@ -247,17 +278,26 @@ func (lim *Limiter) removeLocked(c *Conn) {
 
 // SetInUse marks the connection as in use or idle.
 func (c *Conn) SetInUse(inUse bool) {
+	if limit := c.limiter.limits.SlowRequest; inUse && limit > 0 {
+		c.slowAt.Store(int64(time.Since(c.limiter.started) + limit))
+	}
 	if c.inUse.Swap(inUse) == inUse {
 		return
 	}
 	if inUse {
+		c.established.Store(true)
 		c.forgetReceived()
-		return
 	}
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.limiter.moveToBackLocked(c)
 }
+
+// AllowLongUse exempts the current use, such as a stream, from Limits.SlowRequest. The caller must limit such uses.
+func (c *Conn) AllowLongUse() { c.slowAt.Store(0) }
+
+// Context returns a context that is canceled when the connection is closed or evicted.
+func (c *Conn) Context() context.Context { return c.ctx }
 
 // BeginWait makes the connection count as idle until EndWait, because the server waits for its client. It also loses
 // the protection of Limits.Trusted, since a proxy may wait for a slow client of its own. Waits may overlap.
@@ -284,6 +324,9 @@ func (c *Conn) EndWait() {
 // Pin exempts the connection from eviction and from Limits.PerSubnet. The caller must limit pinned connections itself,
 // to fewer than Limits.Total.
 func (c *Conn) Pin() {
+	c.pinned.Store(true)
+	c.established.Store(true)
+	c.forgetReceived()
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.limiter.delistLocked(c)
@@ -291,6 +334,7 @@ func (c *Conn) Pin() {
 
 // Unpin undoes Pin.
 func (c *Conn) Unpin() {
+	c.pinned.Store(false)
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	if c.inSubnet == nil && !c.removed {
@@ -307,9 +351,10 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func (c *Conn) isWriteStalled() bool {
-	at := time.Duration(c.stalledAt.Load())
-	return at != 0 && at <= time.Since(c.limiter.started)
+// hasPassed reports whether a time in the format of Conn.stalledAt is set, and not after now.
+func (lim *Limiter) hasPassed(at *atomic.Int64, now time.Time) bool {
+	sinceStart := time.Duration(at.Load())
+	return sinceStart != 0 && sinceStart <= now.Sub(lim.started)
 }
 
 // Close implements net.Conn. Later calls return the result of the first.
@@ -321,7 +366,7 @@ func (c *Conn) Close() error {
 }
 
 func (c *Conn) close() error {
-	c.closed.Store(true)
+	c.cancel()
 	c.forgetReceived()
 	c.once.Do(func() { c.closeErr = c.Conn.Close() })
 	return c.closeErr

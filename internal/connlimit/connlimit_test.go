@@ -179,3 +179,31 @@ func TestSet_BoundsBytesOfIdleConnections(t *testing.T) {
 	receive("newest", 400)
 	p.wantClosed("closed", "old")
 }
+
+func TestSet_EvictsSlowRequestButNoStream(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, connlimit.Limits{Total: 2, SlowRequest: time.Second})
+		stream, slow := p.connect("stream", "192.0.2.1"), p.connect("slow", "192.0.2.1")
+		stream.SetInUse(true)
+		stream.AllowLongUse()
+		slow.SetInUse(true)
+		p.connect("early", "192.0.2.1")
+		time.Sleep(time.Second)
+		p.connect("late", "192.0.2.1")
+		p.wantClosed("early", "slow")
+		if slow.Context().Err() == nil {
+			t.Error("the context of the evicted connection is not canceled")
+		}
+	})
+}
+
+func TestSet_FloodDisplacesItsOwnConnectionsFirst(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 64})
+	p.connect("idle", "198.51.100.1")
+	for range 1000 {
+		p.connect("flood", "192.0.2.1")
+	}
+	p.wantClosed()
+}

@@ -1,10 +1,16 @@
 package connlimit
 
-// Read implements net.Conn. It enforces Limits.IdleBytes.
+// Read implements net.Conn. It enforces Limits.IdleBytes, and waits for a turn before it returns expensive input.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if n > 0 && c.limiter.limits.IdleBytes > 0 && !c.inUse.Load() {
-		c.countReceived(int64(n))
+	if n == 0 || c.inUse.Load() || c.pinned.Load() {
+		return n, err
+	}
+	c.countReceived(int64(n))
+	if c.isInputExpensive() {
+		if err := c.awaitTurn(); err != nil {
+			return 0, err
+		}
 	}
 	return n, err
 }
@@ -13,11 +19,11 @@ func (c *Conn) countReceived(bytes int64) {
 	lim := c.limiter
 	c.received.Add(bytes)
 	total := lim.received.Add(bytes)
-	if c.closed.Load() { // close may have missed these bytes
+	if c.ctx.Err() != nil { // close may have missed these bytes
 		c.forgetReceived()
 		return
 	}
-	if total <= lim.limits.IdleBytes*int64(lim.limits.Total) {
+	if lim.limits.IdleBytes == 0 || total <= lim.limits.IdleBytes*int64(lim.limits.Total) {
 		return
 	}
 	if victim := lim.removeOldestAboveIdleBytes(c); victim != nil {

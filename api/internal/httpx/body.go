@@ -58,7 +58,7 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 	if !counted { // no body
 		return nil
 	}
-	defer waitForClient(r)()
+	defer WaitForClient(r)()
 	held.beginWaitingForClient(false)
 	defer held.endWaitingForClient()
 	b := (*buffer)[:0]
@@ -106,7 +106,7 @@ func RequireNoBody(r *http.Request) error {
 		return nil
 	}
 	if r.ContentLength < 0 { // it may be empty
-		defer waitForClient(r)()
+		defer WaitForClient(r)()
 		held.beginWaitingForClient(false)
 		defer held.endWaitingForClient()
 		if !held.tryGrow(estimateHeaderBytes(r)) {

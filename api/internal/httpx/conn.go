@@ -11,13 +11,13 @@ import (
 
 type limitedConnKey struct{}
 
-// WithLimitedConn returns the context for the requests of conn, which may be nil.
+// WithLimitedConn returns the context for the requests of conn.
 func WithLimitedConn(ctx context.Context, conn *connlimit.Conn) context.Context {
 	return context.WithValue(ctx, limitedConnKey{}, conn)
 }
 
-// waitForClient lets the connection limit evict the request's connection, until the caller calls done.
-func waitForClient(r *http.Request) (done func()) {
+// WaitForClient lets the connection limit evict the request's connection, until the caller calls done.
+func WaitForClient(r *http.Request) (done func()) {
 	conn, _ := r.Context().Value(limitedConnKey{}).(*connlimit.Conn)
 	if conn == nil {
 		return func() {}
@@ -26,11 +26,18 @@ func waitForClient(r *http.Request) (done func()) {
 	return conn.EndWait
 }
 
+// AllowLongRequest keeps the request's connection from counting as idle because of the time for which it is in use.
+func AllowLongRequest(r *http.Request) {
+	if conn, ok := r.Context().Value(limitedConnKey{}).(*connlimit.Conn); ok {
+		conn.AllowLongUse()
+	}
+}
+
 // AbandonBody closes an HTTP/1 connection after the response, because net/http would otherwise wait for the unread body
 // before it responds. It still waits for the body before it closes, so the connection is evictable from now on.
 func AbandonBody(c echo.Context) {
 	if r := c.Request(); r.ProtoMajor == 1 {
 		c.Response().Header().Set(echo.HeaderConnection, "close")
-		waitForClient(r)
+		WaitForClient(r)
 	}
 }

@@ -69,6 +69,7 @@ func New(config Config, node Node) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure the Sentinel port: %w", err)
 	}
+	config.Connections.TLS = config.TLSCertFile != ""
 	s := &Server{
 		config: config, node: node, self: splitEndpoint(config.RedisAddress), limiter: connlimit.New(config.Connections),
 		conns: map[*conn]struct{}{},

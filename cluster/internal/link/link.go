@@ -63,7 +63,7 @@ func Open(cfg Config) (*Link, error) {
 		servers:   make(map[*serverConn]struct{}),
 	}
 	l.conns = connSet{conns: make(map[*byteCountingConn]struct{})}
-	l.accepted = connlimit.New(connlimit.Limits{Total: l.cfg.MaxConns})
+	l.accepted = connlimit.New(connlimit.Limits{Total: l.cfg.MaxConns, TLS: true})
 	l.streams = &raftStreamLayer{link: l, arrived: make(chan net.Conn, raftBacklog), closed: newOnceChan()}
 	var err error
 	if l.certs, err = openTLSProvider(l.cfg); err != nil {

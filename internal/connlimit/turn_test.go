@@ -1,0 +1,86 @@
+package connlimit_test
+
+import (
+	"errors"
+	"net"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+)
+
+func read(c *connlimit.Conn, bytes int) error {
+	_, err := c.Read(make([]byte, bytes))
+	return err
+}
+
+func TestTurns_AreTakenOnlyForExpensiveInput(t *testing.T) {
+	t.Parallel()
+	request := func(c *connlimit.Conn, bytes ...int) {
+		for _, n := range bytes {
+			_ = read(c, n)
+		}
+		c.BeginRequest()
+		_ = read(c, 4096) // the body
+		c.SetInUse(false)
+	}
+	for name, test := range map[string]struct {
+		tls  bool
+		play func(*connlimit.Conn)
+		want int
+	}{
+		"short requests":     {false, func(c *connlimit.Conn) { request(c, 2000); request(c, 2000) }, 0},
+		"long header":        {false, func(c *connlimit.Conn) { request(c, 2000, 2000, 2000) }, 2},
+		"pipelined requests": {false, func(c *connlimit.Conn) { request(c, 100); request(c); request(c) }, 2},
+		"handshake":          {true, func(c *connlimit.Conn) { request(c, 500, 50); request(c, 100) }, 2},
+		"pinned":             {true, func(c *connlimit.Conn) { c.Pin(); _ = read(c, 4096) }, 0},
+	} {
+		p, turns := newPort(t, connlimit.Limits{Total: 1, TLS: test.tls}), 0
+		p.set.SetYield(func() { turns++ })
+		test.play(p.connect("client", "192.0.2.1"))
+		if turns != test.want {
+			t.Errorf("%s: got %d turns, want %d", name, turns, test.want)
+		}
+	}
+}
+
+func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		share := 8 * runtime.GOMAXPROCS(0)
+		p := newPort(t, connlimit.Limits{Total: 10 * share, TLS: true})
+		var runnable, handshakes, skipped atomic.Int64
+		busy := make(chan struct{})
+		p.set.SetYield(func() {
+			runnable.Add(1)
+			<-busy
+		})
+		shakeHands := func(from string) *connlimit.Conn {
+			c := p.connect("client", from)
+			go func() {
+				if errors.Is(read(c, 500), net.ErrClosed) {
+					skipped.Add(1)
+					return
+				}
+				handshakes.Add(1)
+			}()
+			synctest.Wait()
+			return c
+		}
+		for range 3 * share {
+			shakeHands("192.0.2.1")
+		}
+		_ = shakeHands("192.0.2.1").Close()
+		shakeHands("198.51.100.1")
+		if got := runnable.Load(); got != int64(share+1) {
+			t.Errorf("%d connections are runnable, want %d of the flood and the other subnet's", got, share)
+		}
+		close(busy)
+		synctest.Wait()
+		if handshakes.Load() != int64(3*share+1) || skipped.Load() != 1 {
+			t.Errorf("got %d handshakes and %d skipped, want all but the closed one", handshakes.Load(), skipped.Load())
+		}
+	})
+}
