@@ -23,9 +23,10 @@ const checkCost = time.Millisecond
 //
 //  1. Callers from known networks go first. A quarter of the slots is reserved for them, and a quarter for the others
 //     even when many known callers are waiting.
-//  2. Among the others, subnets without a recent check alternate with all remaining subnets. A flood from many subnets
-//     therefore cannot lock out a user from a new one.
-//  3. Within each class, subnets (IPv4 /24, IPv6 /48) take turns, as do the networks within a subnet (IPv4 address,
+//  2. Within both classes, subnets form tiers by their recent attempts, and the tiers take turns. From a known network,
+//     only unsuccessful attempts count. A flood from many subnets soon has the last tier to itself, so it locks out
+//     neither a user from another subnet nor that user's next attempts.
+//  3. Within each tier, subnets (IPv4 /24, IPv6 /48) take turns, as do the networks within a subnet (IPv4 address,
 //     IPv6 /64), and the users within a network. A user can make many networks known, so from the third on,
 //     one user's checks share a single turn.
 //  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
@@ -45,7 +46,7 @@ type PasswordCheckQueue struct {
 	waiting    fairqueue.Queue[any, *waiter]
 	busy       map[userAndSubnet]struct{} // with a running check
 	pending    map[string]int             // waiting and running checks, by user
-	recent     recentLoginSubnets         // subnets of recently served or rejected unknown callers
+	recent     recentLoginSubnets
 }
 
 // Caller identifies the client of a password check.
@@ -115,6 +116,16 @@ func (q *PasswordCheckQueue) Acquire(ctx context.Context, c Caller) (done func()
 	}
 }
 
+// CountFailure records that the credentials of c, which Acquire has admitted, were wrong or throttled.
+func (q *PasswordCheckQueue) CountFailure(c Caller) {
+	if !c.Known { // counted when it was admitted
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.recent.add(clientnet.Subnet(c.Address))
+}
+
 // HasRunningCheck reports whether a check for user from the subnet of address is running.
 func (q *PasswordCheckQueue) HasRunningCheck(address netip.Addr, user string) bool {
 	q.mu.Lock()
@@ -160,18 +171,16 @@ type repeatedNames struct{}
 const maxSharesPerUser = 2
 
 func (q *PasswordCheckQueue) pathLocked(w *waiter) []any {
-	recent := !w.known && q.recent.has(w.subnet)
+	tier := q.recent.tier(w.subnet)
 	if w.known && q.pending[w.user] > maxSharesPerUser {
-		return []any{w.known, recent, repeatedNames{}, w.user, w.subnet}
+		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet}
 	}
-	return []any{w.known, recent, w.subnet, w.network, w.user}
+	return []any{w.known, tier, w.subnet, w.network, w.user}
 }
 
-// rejectLocked also ends the priority of a new subnet. Otherwise a flood that is mostly rejected would keep it.
+// rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.
 func (q *PasswordCheckQueue) rejectLocked(w *waiter) {
-	if !w.known {
-		q.recent.add(w.subnet)
-	}
+	q.recent.add(w.subnet)
 	q.forgetLocked(w)
 	w.admitted <- false
 }
@@ -206,6 +215,7 @@ func (q *PasswordCheckQueue) dequeue(w *waiter) bool {
 	if w.item == nil || !q.waiting.Remove(w.item) {
 		return false
 	}
+	q.recent.add(w.subnet)
 	q.forgetLocked(w)
 	return true
 }

@@ -375,13 +375,16 @@ func flood(ctx context.Context, queue *auth.PasswordCheckQueue, caller func(n in
 	time.Sleep(d)
 }
 
-// check takes 50 ms, and has a timeout of 5 s.
+// check takes 50 ms, and has a timeout of 5 s. Users whose name begins with "guess" have a wrong password.
 func check(ctx context.Context, queue *auth.PasswordCheckQueue, c auth.Caller) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	done, err := queue.Acquire(ctx, c)
 	if err == nil {
 		time.Sleep(50 * time.Millisecond)
+		if strings.HasPrefix(c.User, "guess") {
+			queue.CountFailure(c)
+		}
 		done()
 	}
 	return err
@@ -398,6 +401,29 @@ func TestCheckQueue_FloodsFromManySubnetsSpareOthers(t *testing.T) {
 				other := auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: "ann", Known: known}
 				if err := check(t.Context(), queue, other); err != nil {
 					t.Errorf("%s: login %d of another user: %v", name, i, err)
+				}
+			}
+			stop()
+			time.Sleep(time.Second)
+		})
+	}
+}
+
+// The flood names another user from each subnet, which an account holder may have made known. A user mistypes twice.
+func TestCheckQueue_GuessesFromManySubnetsSpareRepeatedAttempts(t *testing.T) {
+	t.Parallel()
+	for _, known := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			queue := auth.NewPasswordCheckQueue(1, 256)
+			ctx, stop := context.WithCancel(t.Context())
+			flood(ctx, queue, func(n int) auth.Caller { return auth.Caller{User: fmt.Sprint("guess", n), Known: known} },
+				time.Minute)
+			for i := range 10 {
+				for _, user := range []string{"guess of ann", "guess of ann", "ann"} {
+					c := auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: user, Known: known}
+					if err := check(t.Context(), queue, c); err != nil {
+						t.Errorf("known %v, subnet %d, %s: %v", known, i, user, err)
+					}
 				}
 			}
 			stop()

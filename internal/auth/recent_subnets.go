@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"math/bits"
 	"net/netip"
 	"time"
 )
@@ -10,25 +11,26 @@ const (
 	recentWindow = 5 * time.Minute
 	// maxRecentSubnets limits the subnets per recentWindow. 16,384 take about a megabyte.
 	maxRecentSubnets = 1 << 14
+	// floodAttempts is the number of recent attempts from which subnets are no longer told apart.
+	floodAttempts = 8
 )
 
-// recentLoginSubnets is the set of subnets with a recent password check, in two generations. When the newer one is full
+// recentLoginSubnets counts the recent attempts of subnets, in two generations. When the newer one is full
 // or old, the older one is dropped. The zero value is empty.
 type recentLoginSubnets struct {
-	newer, older map[netip.Addr]struct{}
+	newer, older map[netip.Addr]uint8
 	rotatedAt    time.Time // when newer was created
 }
 
 func (s *recentLoginSubnets) add(subnet netip.Addr) {
 	s.dropOlderGeneration()
-	s.newer[subnet] = struct{}{}
+	s.newer[subnet] = min(s.newer[subnet]+1, floodAttempts)
 }
 
-func (s *recentLoginSubnets) has(subnet netip.Addr) bool {
+// tier groups subnets by their attempts: none, one, two or three, four to seven, and more.
+func (s *recentLoginSubnets) tier(subnet netip.Addr) int {
 	s.dropOlderGeneration()
-	_, newer := s.newer[subnet]
-	_, older := s.older[subnet]
-	return newer || older
+	return bits.Len8(min(s.newer[subnet]+s.older[subnet], floodAttempts))
 }
 
 func (s *recentLoginSubnets) dropOlderGeneration() {
@@ -40,5 +42,5 @@ func (s *recentLoginSubnets) dropOlderGeneration() {
 	if age >= 2*recentWindow {
 		s.older = nil
 	}
-	s.newer, s.rotatedAt = map[netip.Addr]struct{}{}, time.Now()
+	s.newer, s.rotatedAt = map[netip.Addr]uint8{}, time.Now()
 }

@@ -93,6 +93,9 @@ func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (Passwor
 	}
 	checked, err := pw.verifyCredentials(auth.WithCaller(ctx, caller), c)
 	if err != nil {
+		if !IsSecondFactorOutstanding(err) {
+			queue.CountFailure(caller)
+		}
 		done()
 		return PasswordResult{}, err
 	}
