@@ -19,7 +19,14 @@ type localAttributes struct {
 	count     atomic.Int64 // number of sessions; lets drop skip the lock when there are none
 	mu        sync.Mutex
 	used      int
-	bySession map[session.ID]session.Attributes // the inner maps are immutable
+	byUser    map[string]int // the parts of used; "" = anonymous sessions
+	bySession map[session.ID]localEntry
+}
+
+// localEntry is one session's part of localAttributes.
+type localEntry struct {
+	user       string
+	attributes session.Attributes // immutable
 }
 
 // get returns a session's attributes; never nil.
@@ -30,14 +37,15 @@ func (l *localAttributes) get(id session.ID) session.Attributes {
 }
 
 func (l *localAttributes) getLocked(id session.ID) session.Attributes {
-	if a, found := l.bySession[id]; found {
-		return a
+	if entry, found := l.bySession[id]; found {
+		return entry.attributes
 	}
 	return session.Attributes{}
 }
 
-// patch merges a canonical patch into a session's attributes. After CodeTooLarge or CodeOverloaded nothing has changed.
-func (l *localAttributes) patch(id session.ID, patch session.AttributePatch) error {
+// patch merges a canonical patch into the attributes of a user's session. After CodeTooLarge or CodeOverloaded nothing
+// has changed.
+func (l *localAttributes) patch(id session.ID, user string, patch session.AttributePatch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.getLocked(id)
@@ -47,8 +55,23 @@ func (l *localAttributes) patch(id session.ID, patch session.AttributePatch) err
 	if err := l.checkLimits(before, after); err != nil {
 		return err
 	}
-	grown := l.used - localMemoryBytes(before) + localMemoryBytes(after)
-	if grown > l.maxBytes && grown > l.used {
+	if growth := localMemoryBytes(after) - localMemoryBytes(before); growth > 0 {
+		if err := l.checkRoomLocked(user, growth); err != nil {
+			return err
+		}
+	}
+	l.removeLocked(id)
+	if len(after) > 0 {
+		l.bySession[id] = localEntry{user: user, attributes: after}
+		l.used += localMemoryBytes(after)
+		l.byUser[user] += localMemoryBytes(after)
+	}
+	l.count.Store(int64(len(l.bySession)))
+	return nil
+}
+
+func (l *localAttributes) checkRoomLocked(user string, growth int) error {
+	if l.used+growth > l.maxBytes {
 		return session.Errorf(
 			session.CodeOverloaded,
 			"this node's memory limit for local attributes is reached (%d bytes); nothing was changed. Memory is freed as "+
@@ -56,14 +79,32 @@ func (l *localAttributes) patch(id session.ID, patch session.AttributePatch) err
 			l.maxBytes,
 		)
 	}
-	l.used = grown
-	if len(after) == 0 {
-		delete(l.bySession, id)
-	} else {
-		l.bySession[id] = after
+	if share := l.shareOf(user); l.byUser[user]+growth > share {
+		return session.Errorf(session.CodeOverloaded,
+			"this user's share of the node's memory for local attributes is used up (%d bytes); nothing was changed. "+
+				"Memory is freed as sessions end", share)
 	}
-	l.count.Store(int64(len(l.bySession)))
 	return nil
+}
+
+// shareOf returns how many bytes the sessions of a user may hold: a 32nd of the limit, but enough for one full session.
+// Anonymous sessions together get three quarters, because anybody can make an application create them.
+func (l *localAttributes) shareOf(user string) int {
+	fullSession := l.maxSessionBytes + (1+session.MaxAttributes)*localOverheadBytes
+	if user == "" {
+		return max(fullSession, l.maxBytes/4*3)
+	}
+	return max(fullSession, l.maxBytes/32)
+}
+
+func (l *localAttributes) removeLocked(id session.ID) {
+	entry := l.bySession[id]
+	delete(l.bySession, id)
+	l.used -= localMemoryBytes(entry.attributes)
+	l.byUser[entry.user] -= localMemoryBytes(entry.attributes)
+	if l.byUser[entry.user] == 0 {
+		delete(l.byUser, entry.user)
+	}
 }
 
 // checkLimits applies the limits of replicated attributes.
@@ -81,8 +122,7 @@ func (l *localAttributes) drop(id session.ID) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.used -= localMemoryBytes(l.bySession[id])
-	delete(l.bySession, id)
+	l.removeLocked(id)
 	l.count.Store(int64(len(l.bySession)))
 }
 
@@ -113,7 +153,7 @@ const localOverheadBytes = 128
 
 func newLocalAttributes(limit, maxSessionBytes int) *localAttributes {
 	return &localAttributes{
-		maxBytes: limit, maxSessionBytes: maxSessionBytes, bySession: map[session.ID]session.Attributes{},
+		maxBytes: limit, maxSessionBytes: maxSessionBytes, byUser: map[string]int{}, bySession: map[session.ID]localEntry{},
 	}
 }
 
