@@ -11,6 +11,8 @@ const (
 	MaxCommandBytes = staging.MaxCommandBytes
 	// MaxChunkBytes bounds the data of one chunk.
 	MaxChunkBytes = staging.MaxChunkBytes
+	// MaxStagedPerNode is how many commands a node may send in chunks at a time. They must have different owners.
+	MaxStagedPerNode = staging.MaxCommandsPerNode
 )
 
 // ErrStagingBusy rejects a large command whose chunks could not be staged; the command has no effect. The error's cause

@@ -53,7 +53,12 @@ func TestChunks_IncompleteCommandHasNoEffect(t *testing.T) {
 		"expired":      func(l *log) { l.clock += 30_000 },
 		"another node": func(l *log) { l.origin = "node-b" },
 		"replaced":     func(l *log) { l.apply(other[:2]...) },
-		"gap":          func(l *log) { l.must(chunks[0]) },
+		"displaced": func(l *log) {
+			for _, owner := range []string{"a", "b"} {
+				l.must(chunk(&fsmpb.Chunk{Total: 2, Owner: []byte(owner), Data: []byte{1}}))
+			}
+		},
+		"gap": func(l *log) { l.must(chunks[0]) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLog(t, fsm.Options{})

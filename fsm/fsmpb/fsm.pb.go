@@ -1975,8 +1975,9 @@ func (*Command_Chunk) isCommand_Kind() {}
 
 func (*Command_ReportMemory) isCommand_Kind() {}
 
-// Chunk is a part of an encoded Command that is too large for one entry. A node sends one such command at a time, and
-// each chunk after the result of the previous one. The last chunk applies the command and returns its result.
+// Chunk is a part of an encoded Command that is too large for one entry. A node sends at most two such commands at a
+// time, with different owners, and each chunk after the result of the previous one. The last chunk applies the command
+// and returns its result.
 type Chunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`         // the same in all chunks of one attempt

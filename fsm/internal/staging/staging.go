@@ -29,6 +29,9 @@ const (
 	maxOwnerStagedBytes = 3 * MaxCommandBytes
 	maxStagedBytes      = maxOwnerStagedBytes + MaxCommandBytes
 
+	// MaxCommandsPerNode is how many commands, each of another sender, a node can have staged.
+	MaxCommandsPerNode = 2
+
 	timeoutMS     = 30_000 // how long a command's chunks are kept while its next chunk has not arrived
 	maxOwnerBytes = len(session.KeyHash{})
 )
@@ -42,7 +45,7 @@ func ErrBusy() *session.Error {
 	}
 }
 
-// Table holds at most one incomplete command of each node.
+// Table holds incomplete commands: at most MaxCommandsPerNode of each node, and one of each node and sender.
 type Table struct {
 	env      *table.Env
 	commands []partialCommand
@@ -125,7 +128,7 @@ func (t *Table) Chunk(c *fsmpb.Chunk) (*fsmpb.Command, *session.Error) {
 	if whole == nil || t.find(node, c) == nil {
 		return nil, ErrBusy()
 	}
-	t.drop(node)
+	t.drop(t.find(node, c))
 	return whole, nil
 }
 
@@ -143,10 +146,11 @@ func (t *Table) find(node string, c *fsmpb.Chunk) *partialCommand {
 // half-received commands cannot block each other.
 func (t *Table) stage(node string, c *fsmpb.Chunk, expiryMS int64) *session.Error {
 	if c.Offset == 0 {
-		if !t.hasRoomFor(node, c) {
+		replaced := t.replacedBy(node, c)
+		if !t.hasRoomFor(c, replaced) {
 			return ErrBusy()
 		}
-		t.drop(node)
+		t.drop(replaced)
 		t.commands = append(t.commands, partialCommand{node: node, owner: string(c.Owner), id: c.Id, total: int(c.Total)})
 	}
 	p := t.find(node, c)
@@ -159,10 +163,34 @@ func (t *Table) stage(node string, c *fsmpb.Chunk, expiryMS int64) *session.Erro
 	return nil
 }
 
-func (t *Table) hasRoomFor(node string, c *fsmpb.Chunk) bool {
+// replacedBy returns the command that a node has abandoned if it begins another with c, or nil. That is the one of the
+// same sender or, if the node has no free place, the one that has waited longest for a chunk.
+func (t *Table) replacedBy(node string, c *fsmpb.Chunk) *partialCommand {
+	var oldest *partialCommand
+	staged := 0
+	for i := range t.commands {
+		p := &t.commands[i]
+		if p.node != node {
+			continue
+		}
+		if p.owner == string(c.Owner) {
+			return p
+		}
+		staged++
+		if oldest == nil || p.expiryMS < oldest.expiryMS {
+			oldest = p
+		}
+	}
+	if staged < MaxCommandsPerNode {
+		return nil
+	}
+	return oldest
+}
+
+func (t *Table) hasRoomFor(c *fsmpb.Chunk, replaced *partialCommand) bool {
 	all, owned := int(c.Total), int(c.Total)
-	for _, p := range t.commands {
-		if p.node == node {
+	for i, p := range t.commands {
+		if &t.commands[i] == replaced {
 			continue
 		}
 		all += p.total
@@ -173,8 +201,13 @@ func (t *Table) hasRoomFor(node string, c *fsmpb.Chunk) bool {
 	return all <= maxStagedBytes && owned <= maxOwnerStagedBytes
 }
 
-func (t *Table) drop(node string) {
-	t.commands = slices.DeleteFunc(t.commands, func(p partialCommand) bool { return p.node == node })
+// drop removes a command of the table, unless it is nil.
+func (t *Table) drop(command *partialCommand) {
+	if command == nil {
+		return
+	}
+	node, owner := command.node, command.owner
+	t.commands = slices.DeleteFunc(t.commands, func(p partialCommand) bool { return p.node == node && p.owner == owner })
 }
 
 // Expire implements table.Expirer.

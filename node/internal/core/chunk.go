@@ -19,7 +19,7 @@ const (
 )
 
 // submitOversizedCommand is like Submit for a command too large for one log entry, which it sends in chunks. A node
-// sends one such command at a time, so that each entry holds only one chunk and has space left for small commands.
+// sends one such command at a time for each of two senders, so that a large one does not hold up everybody else's.
 func (c *Core) submitOversizedCommand(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	if size := command.SizeVT(); size > fsm.MaxCommandBytes {
 		return nil, 0, session.TooLarge("", "the write has %d bytes, at most %d are allowed", size, fsm.MaxCommandBytes)
@@ -27,12 +27,12 @@ func (c *Core) submitOversizedCommand(ctx context.Context, command *fsmpb.Comman
 	if err := c.fsm.ValidateCommand(command); err != nil { // the log sees only opaque chunks
 		return nil, 0, err
 	}
-	release, err := c.largeCommands.Acquire(ctx, batching.FlowOf(command, c.fsm).Group)
+	owner := batching.CallerKeyHash(command)
+	release, err := c.largeCommands.Acquire(ctx, c.senderOf(owner))
 	if err != nil {
 		return nil, 0, err
 	}
 	defer release()
-	owner := batching.CallerKeyHash(command)
 	encoded, err := command.MarshalVT()
 	if err != nil {
 		return nil, 0, contract.ErrInternal("encode command", err)
@@ -48,6 +48,19 @@ func (c *Core) submitOversizedCommand(ctx context.Context, command *fsmpb.Comman
 			return nil, 0, err
 		}
 	}
+}
+
+// senderOf returns the flow of the large commands that present a key. Commands with the same key, or without one, are
+// in the same flow, because they replace each other in the staging area.
+func (c *Core) senderOf(keyHash []byte) string {
+	if len(keyHash) != len(session.KeyHash{}) {
+		return ""
+	}
+	owner := c.fsm.KeyOwner(session.KeyHash(keyHash))
+	if !owner.IsApplication {
+		return "" // users are many, and could take both slots
+	}
+	return owner.Name
 }
 
 func (c *Core) submitCommandInChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.Result, uint64, error) {

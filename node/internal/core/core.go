@@ -32,7 +32,7 @@ type Core struct {
 	fsm    *fsm.Machine
 	log    Log
 
-	largeCommands *fairqueue.Semaphore // one slot
+	largeCommands *fairqueue.Semaphore // one slot for each of two senders
 	querySlots    *fairqueue.Semaphore
 	shed          *shedCounts
 	touches       *touchQueue
@@ -43,8 +43,9 @@ type Core struct {
 // New returns a Core for a state machine and the log that it applies.
 func New(c Config, m *fsm.Machine, l Log) *Core {
 	return &Core{
-		config: c, fsm: m, log: l, touches: newTouchQueue(), largeCommands: fairqueue.NewSemaphore(1, "large writes"),
-		querySlots: newQuerySlots(), shed: newShedCounts(c.Logger),
+		config: c, fsm: m, log: l, touches: newTouchQueue(),
+		largeCommands: fairqueue.NewSemaphore(fsm.MaxStagedPerNode, "large writes"),
+		querySlots:    newQuerySlots(), shed: newShedCounts(c.Logger),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -146,4 +147,20 @@ func (s *tenants) checkCauseIsNamed(t *testing.T, want session.ShedRequests, cou
 	if got := named(); len(got) > 0 {
 		t.Errorf("got %+v after six quiet minutes, want nothing", got)
 	}
+}
+
+func TestLargeWrite_DoesNotWaitForAnotherApplication(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newTenants(t)
+		larger := make(chan error, 1)
+		go func() { larger <- s.exec(s.shop, "set", "cache", strings.Repeat("x", 3<<20)) }()
+		time.Sleep(2 * commitTime)
+		if err := s.exec(s.blog, "set", "cache", strings.Repeat("y", 300<<10)); err != nil || len(larger) > 0 {
+			t.Errorf("the smaller write: got %v, and %d writes ended before it; want neither", err, len(larger))
+		}
+		if err := <-larger; err != nil {
+			t.Errorf("the larger write: %v", err)
+		}
+	})
 }
