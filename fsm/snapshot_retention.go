@@ -18,8 +18,9 @@ const (
 	minRetentionBytes = 16 << 20
 	// A paced snapshot may retain this part of its limit before it has written a record, because it sorts them first.
 	headStartPart = 4
-	// recordsPerStep is how often a snapshot reports its progress, and notices that it was canceled.
-	recordsPerStep = 256
+	// maxBlocksPerEntry is for how many blocks of a paced snapshot an entry waits while the limit is not exceeded. They
+	// take some tens of milliseconds, and earn about what a full entry retains when the budget is full.
+	maxBlocksPerEntry = 16
 )
 
 var (
@@ -44,7 +45,7 @@ type snapshotHold struct {
 	records         int64 // sessions and plain keys
 
 	written  atomic.Int64  // of records
-	progress chan struct{} // capacity 1: written has grown, or a reader has left
+	progress chan struct{} // capacity 1: a block is written, or a reader has left
 
 	mu      sync.Mutex
 	content *snapshotContent // nil once it has ended
@@ -125,8 +126,12 @@ func (h *snapshotHold) wakeApply() {
 }
 
 // enforce keeps what the snapshot retains within limitBytes. It waits for a paced snapshot, and cancels any other.
+// One command can use up much of the limit, so the entries after it each wait only for a part of that debt.
 func (h *snapshotHold) enforce(retainedBytes, limitBytes int64) {
-	for h.paced && h.isBeingRead() && retainedBytes > h.allowance(limitBytes) {
+	for blocks := 0; h.paced && h.isBeingRead() && retainedBytes > h.allowance(limitBytes); blocks++ {
+		if blocks >= maxBlocksPerEntry && retainedBytes <= limitBytes {
+			return
+		}
 		select {
 		case <-h.progress:
 		case <-h.ended.Done():

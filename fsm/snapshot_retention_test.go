@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -106,6 +107,71 @@ func TestPacedSnapshot_DelaysApplyInsteadOfFailing(t *testing.T) {
 		synctest.Wait()
 		if !changed || err != nil || !bytes.Equal(file.Bytes(), want) {
 			t.Errorf("all entries applied: %v; the snapshot has %d bytes of %d: %v", changed, file.Len(), len(want), err)
+		}
+	})
+}
+
+func TestSnapshot_RetainsNothingOfKeysCreatedSince(t *testing.T) {
+	t.Parallel()
+	for _, removal := range []string{"flushdb", "del"} {
+		a := newShop(t, fsm.Options{})
+		a.done(operation("set", "old", "1"))
+		a.must(reportMemory(256<<20, ""))
+		s := a.m.Snapshot()
+		for round := range 200 { // many times the limit, if the new keys or their places in the tree counted
+			var pairs, keys []string
+			for i := range 500 {
+				keys = append(keys, fmt.Sprint(round, ":", i))
+				pairs = append(pairs, keys[i], strings.Repeat("x", 300))
+			}
+			a.done(operation("mset", pairs...))
+			if removal == "flushdb" {
+				keys = nil
+			}
+			a.done(operation(removal, keys...))
+		}
+		if err := s.Err(); err != nil {
+			t.Errorf("%s: %v", removal, err)
+		}
+		s.Release()
+	}
+}
+
+func TestPacedSnapshot_LargeDeletionDelaysEachEntryBriefly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := fullShop(t, plainKeys(heldBytes))
+		s := a.m.PacedSnapshot()
+		file := &gatedWriter{gate: make(chan struct{})}
+		defer close(file.gate)
+		go func() {
+			defer s.Release()
+			_, _ = s.WriteTo(file)
+		}()
+		synctest.Wait()
+		var keys []string
+		for n := range heldRecords / 2 {
+			keys = append(keys, fmt.Sprint("cache:", n))
+		}
+		a.done(operation("del", keys...))
+		applied := make(chan struct{})
+		go func() {
+			a.done(operation("del", "next"))
+			close(applied)
+		}()
+		blocks := 0
+		for waiting := true; waiting; {
+			synctest.Wait()
+			select {
+			case <-applied:
+				waiting = false
+			default:
+				file.gate <- struct{}{}
+				blocks++
+			}
+		}
+		if blocks == 0 || blocks > 20 {
+			t.Errorf("the next entry waited for %d of about 90 blocks, want 1 to 20", blocks)
 		}
 	})
 }

@@ -60,10 +60,11 @@ func worstCases(t testing.TB) (cases []worstCase) {
 // from a database that FLUSHALL omits.
 type worstCaseFixture struct {
 	*shop
-	size   int           // of the large keys
-	limit  keyspace.Work // that a case fills
-	random *rand.Rand
-	serial int
+	size     int           // of the large keys
+	limit    keyspace.Work // that a case fills
+	random   *rand.Rand
+	serial   int
+	inScript bool // transactions are recorded like the commands of a script
 }
 
 var worstCaseKeys = strings.Fields(
@@ -237,14 +238,33 @@ func (f *worstCaseFixture) valueOf(variable string) string {
 func (f *worstCaseFixture) transaction(c worstCase, n int) *fsmpb.Transaction {
 	f.serial = 0
 	f.ids++
+	commands, words := n, 1
 	if c.oneCommand {
-		return transaction(f.ids, f.operation(0, c.line, n))
+		commands, words = 1, n
 	}
 	tx := transaction(f.ids)
-	for range n {
-		tx.Operations = append(tx.Operations, f.operation(0, c.line, 1))
+	for range commands {
+		tx.Operations = append(tx.Operations, f.operation(0, c.line, words))
+	}
+	if f.inScript {
+		f.recordAsScript(tx)
 	}
 	return tx
+}
+
+// recordAsScript gives a transaction the time, the digest and thus the limit of one with scripts.
+func (f *worstCaseFixture) recordAsScript(tx *fsmpb.Transaction) {
+	operations := tx.Operations
+	tx.Operations = nil
+	draft := f.m.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(f.key), NowMS: f.clock})
+	draft.Begin(tx)
+	for _, op := range operations {
+		op.InScript = true
+		if _, err := draft.Run(op); err != nil {
+			break // the dry run fails at the same operation
+		}
+	}
+	draft.End()
 }
 
 // fill returns a transaction of the case that comes close to the fixture's limit, or else has one repetition.
@@ -359,12 +379,20 @@ func TestWorstCases_AreCharged(t *testing.T) {
 //
 // max-hold-ms and the times per unit are those of the work itself: a slow case is repeated, and its fastest run counts.
 // max-noisy-hold-ms is the slowest of all runs, with its page faults and its assists to the garbage collector.
-func BenchmarkWorstCases(b *testing.B) {
+func BenchmarkWorstCases(b *testing.B) { benchmarkWorstCases(b, false) }
+
+// BenchmarkWorstCasesInScripts is BenchmarkWorstCases for the commands of a script, which have a higher limit.
+func BenchmarkWorstCasesInScripts(b *testing.B) { benchmarkWorstCases(b, true) }
+
+func benchmarkWorstCases(b *testing.B, inScript bool) {
 	var longest, noisy time.Duration
 	var slowest worstCase
 	var perUnit []float64
 	for b.Loop() {
 		f := newWorstCaseFixture(b, 1_000_000, fsm.MaxWork)
+		if inScript {
+			f.inScript, f.limit = true, fsm.MaxWorkOf(&fsmpb.Transaction{NowMs: 1})
+		}
 		for _, c := range worstCases(b) {
 			runs := f.measure(c)
 			got := runs[0]
@@ -401,7 +429,7 @@ func (f *worstCaseFixture) measure(c worstCase) (runs []appliedCase) {
 		if got.cpu <= got.work.Duration()*3/2 || len(runs) == 3 {
 			break
 		}
-		if len(runs) == 2 && min(runs[0].cpu, got.cpu) > fsm.MaxWork.Duration()*7/4 {
+		if len(runs) == 2 && min(runs[0].cpu, got.cpu) > f.limit.Duration()*7/4 {
 			runtime.GC() // the last run reuses pages, and no collection is in progress
 		}
 		f.reset(c)

@@ -24,8 +24,11 @@ func (e databaseExpiry) less(other databaseExpiry) bool {
 
 // putPlainKey is kvstore.Table.Put with the bookkeeping of the application.
 func (t *Table) putPlainKey(a *Application, db int, it *kvstore.Item) {
+	shared := t.sharedWithSnapshot(a, db)
 	old := a.databases[db].Put(it)
-	t.countRetention(plainKeyID{a, keyID{db, it.Hash}}, old, it)
+	if shared != nil {
+		t.retention.countWrite(shared, old, it)
+	}
 	t.databaseChanged(a, db)
 }
 
@@ -34,7 +37,9 @@ func (t *Table) deletePlainKey(a *Application, db int, hash session.KeyHash) {
 }
 
 func (t *Table) clearPlainKeys(a *Application, db int) {
-	t.retention.bytes += a.databases[db].Bytes
+	if shared := t.sharedWithSnapshot(a, db); shared != nil {
+		t.retention.countFlush(shared, a.databases[db].Bytes)
+	}
 	a.databases[db] = kvstore.Table{}
 	t.databaseChanged(a, db)
 }

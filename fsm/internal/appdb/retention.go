@@ -3,11 +3,12 @@ package appdb
 import (
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
 	// keyPathBytes is about what the first write of a key during a snapshot copies of its database's tree, plus the key's
-	// entry in keyRetention.shared.
+	// entry in sharedDatabase.keys.
 	keyPathBytes = 512
 	// elementPathBytes is about what a write copies of a large collection's trees.
 	elementPathBytes = 4 << 10
@@ -15,53 +16,87 @@ const (
 
 // keyRetention estimates the memory that snapshots retain, because plain keys have changed since they began.
 type keyRetention struct {
-	bytes      int64  // grows only
-	generation uint64 // of the snapshot that shared refers to
-	// shared has, for each key that was written since, the bytes that it may still have in common with the snapshot.
-	shared map[plainKeyID]int64
+	bytes      int64                          // grows only
+	generation uint64                         // of the snapshot that databases refers to
+	databases  map[databaseID]*sharedDatabase // those that were written since
 }
 
-type plainKeyID struct {
+type databaseID struct {
 	app *Application
-	keyID
+	db  int
+}
+
+// sharedDatabase is what a database may still have in common with the snapshot. However often its keys are replaced,
+// the snapshot retains no more than the database had when it began.
+type sharedDatabase struct {
+	bytes int64
+	keys  map[session.KeyHash]int64 // the bytes of each existing key that was written since
 }
 
 // RetainedBytes returns an estimate of all memory that snapshots have ever retained of plain keys. Only differences are
 // meaningful, and they differ between replicas.
 func (t *Table) RetainedBytes() int64 { return t.retention.bytes }
 
-// countRetention counts a write that has replaced old, which may be nil, with it.
-func (t *Table) countRetention(id plainKeyID, old, it *kvstore.Item) {
-	r := &t.retention
+// sharedWithSnapshot must precede each change of a database. It returns nil if that cannot make a snapshot retain more.
+func (t *Table) sharedWithSnapshot(a *Application, db int) *sharedDatabase {
+	r, id := &t.retention, databaseID{a, db}
 	if r.generation != t.env.SnapshotGen {
-		r.generation, r.shared = t.env.SnapshotGen, nil
+		r.generation, r.databases = t.env.SnapshotGen, map[databaseID]*sharedDatabase{}
 	}
 	if r.generation == 0 {
-		return
+		return nil
 	}
-	if r.shared == nil {
-		r.shared = map[plainKeyID]int64{}
+	if r.databases[id] == nil {
+		table := &a.databases[db]
+		r.databases[id] = &sharedDatabase{
+			bytes: table.Bytes + int64(table.Len)*keyPathBytes, keys: map[session.KeyHash]int64{},
+		}
 	}
-	shared, wasWritten := r.shared[id]
+	if shared := r.databases[id]; shared.bytes > 0 {
+		return shared
+	}
+	return nil
+}
+
+// retain counts bytes of a database as retained.
+func (r *keyRetention) retain(d *sharedDatabase, bytes int64) {
+	bytes = min(bytes, d.bytes)
+	d.bytes -= bytes
+	r.bytes += bytes
+}
+
+// countWrite counts a write that has replaced old, which may be nil, with it.
+func (r *keyRetention) countWrite(d *sharedDatabase, old, it *kvstore.Item) {
+	shared, wasWritten := d.keys[it.Hash]
 	if !wasWritten {
 		shared = old.Size()
-		r.bytes += keyPathBytes
+		r.retain(d, keyPathBytes)
 	}
 	retained := shared
 	if old != nil && it.Value != nil && it.Value.Type() != keyspace.TypeString { // they may share their other elements
 		retained = min(shared, max(0, old.Size()-it.Size())+elementPathBytes)
 	}
-	r.shared[id] = shared - retained
-	r.bytes += retained
+	r.retain(d, retained)
+	d.keys[it.Hash] = shared - retained
+	if it.Value == nil {
+		delete(d.keys, it.Hash)
+	}
+}
+
+// countFlush counts the removal of all keys of a database, which has the given bytes.
+func (r *keyRetention) countFlush(d *sharedDatabase, bytes int64) {
+	r.retain(d, bytes)
+	*d = sharedDatabase{}
 }
 
 // countOverwrittenElements counts the elements of a collection that the transaction may have replaced with others of
-// the same size, which countRetention cannot see.
+// the same size, which countWrite cannot see.
 func (o *overlay) countOverwrittenElements(k *txKey) {
-	r, id := &o.t.retention, plainKeyID{o.app, k.keyID}
-	if shared := r.shared[id]; shared > 0 {
-		retained := min(shared, int64(o.tx.SizeVT()+o.memoryBytes))
-		r.shared[id] -= retained
-		r.bytes += retained
+	d := o.t.sharedWithSnapshot(o.app, k.db)
+	if d == nil || d.keys[k.hash] == 0 {
+		return
 	}
+	retained := min(d.keys[k.hash], int64(o.tx.SizeVT()+o.memoryBytes))
+	d.keys[k.hash] -= retained
+	o.t.retention.retain(d, retained)
 }

@@ -80,6 +80,9 @@ func (b *Writer) Write(kind RecordKind, r Record) bool {
 	return b.err == nil
 }
 
+// Written returns the bytes that have been passed on. It grows by whole blocks.
+func (b *Writer) Written() int64 { return b.written }
+
 func (b *Writer) flush() {
 	if n := len(b.buf); n > headBytes {
 		b.buf[0] = byte(b.kind)
