@@ -4,7 +4,8 @@
 // idle longest. A connection in use counts as idle while the server waits for its client, or once its request is slow.
 // Pinned connections are never evicted.
 //
-// The processors are shared, too: TLS handshakes, long headers and pipelined requests take turns by subnet.
+// The processors are shared, too: TLS handshakes, long headers and pipelined requests take turns by subnet, and on a
+// crowded port all requests do.
 package connlimit
 
 import (
@@ -53,11 +54,12 @@ type Limiter struct {
 	evicted  atomic.Uint64
 	rejected atomic.Uint64
 	received atomic.Int64 // the sum of Conn.received
-	turns    *fairqueue.Semaphore
-	yield    func() // runtime.Gosched
+	open     atomic.Int64 // changed under mu
+
+	longTurns, shortTurns *fairqueue.Semaphore
+	yield                 func() // runtime.Gosched
 
 	mu      sync.Mutex
-	open    int
 	all     list.List // the *Conn values that are untrusted or wait for their client, longest idle first
 	subnets map[subnetKey]*list.List
 }
@@ -73,7 +75,8 @@ func New(limits Limits) *Limiter {
 		limits.PerSubnet = limits.Total
 	}
 	return &Limiter{
-		limits: limits, started: time.Now(), turns: newTurns(), yield: runtime.Gosched, subnets: map[subnetKey]*list.List{},
+		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
+		longTurns: newTurns(longTurns), shortTurns: newTurns(shortTurns), yield: runtime.Gosched,
 	}
 }
 
@@ -88,7 +91,7 @@ type Stats struct {
 func (lim *Limiter) Stats() Stats {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()
-	return Stats{Open: lim.open, Evicted: lim.evicted.Load(), Rejected: lim.rejected.Load()}
+	return Stats{Open: int(lim.open.Load()), Evicted: lim.evicted.Load(), Rejected: lim.rejected.Load()}
 }
 
 // WrapListener returns l with these limits. Its connections are of type *Conn.
@@ -117,6 +120,7 @@ type Conn struct {
 	net.Conn
 	limiter *Limiter
 	key     subnetKey
+	flow    string // of its turns
 	added   time.Time
 	ctx     context.Context // canceled when the connection closes
 	cancel  context.CancelFunc
@@ -145,6 +149,7 @@ const admitRetryDelay = 2 * time.Millisecond
 // blocks for up to Limits.MinAge.
 func (lim *Limiter) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
+	c.flow = c.key.flow()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
@@ -185,7 +190,7 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 		if victim = lim.chooseVictimLocked(subnet); victim == nil {
 			return nil, false
 		}
-	case lim.open >= lim.limits.Total:
+	case int(lim.open.Load()) >= lim.limits.Total:
 		if victim = lim.chooseVictimLocked(&lim.all); victim == nil {
 			victim = lim.chooseVictimLocked(subnet)
 		}
@@ -196,7 +201,7 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 	if victim != nil {
 		lim.removeLocked(victim)
 	}
-	lim.open++
+	lim.open.Add(1)
 	c.added = time.Now()
 	lim.enlistLocked(c)
 	return victim, true
@@ -273,7 +278,7 @@ func (lim *Limiter) removeLocked(c *Conn) {
 	}
 	lim.delistLocked(c)
 	c.removed = true
-	lim.open--
+	lim.open.Add(-1)
 }
 
 // SetInUse marks the connection as in use or idle.

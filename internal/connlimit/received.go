@@ -1,16 +1,14 @@
 package connlimit
 
-// Read implements net.Conn. It enforces Limits.IdleBytes, and waits for a turn before it returns expensive input.
+// Read implements net.Conn. It enforces Limits.IdleBytes, and waits for a turn if the input needs one.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n == 0 || c.inUse.Load() || c.pinned.Load() {
 		return n, err
 	}
 	c.countReceived(int64(n))
-	if c.isInputExpensive() {
-		if err := c.awaitTurn(); err != nil {
-			return 0, err
-		}
+	if err := c.awaitTurnForInput(); err != nil {
+		return 0, err
 	}
 	return n, err
 }

@@ -7,17 +7,22 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
+// The turns of each processor, of which one subnet gets half. A TLS handshake takes about a millisecond and a short
+// request a tenth of that, so either kind keeps other goroutines waiting for about 15 ms.
 const (
-	// turnsPerProcessor bounds the connections that are about to compute. One subnet gets half of the turns. With a
-	// millisecond for a TLS handshake, other goroutines wait for about 16 ms.
-	turnsPerProcessor = 16
-	// cheapBytes is how much an idle connection may receive without a turn. As the shortest possible header lines, it
-	// takes about 0.1 ms to parse.
-	cheapBytes = 2 << 10
+	longTurns  = 16
+	shortTurns = 128
 )
 
-func newTurns() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(turnsPerProcessor*runtime.GOMAXPROCS(0), "connections")
+const (
+	// shortBytes is the input of a short request. As the shortest possible header lines, it takes about 0.1 ms to parse.
+	shortBytes = 2 << 10
+	// crowd is the number of open connections above which short requests need turns, too.
+	crowd = 512
+)
+
+func newTurns(perProcessor int) *fairqueue.Semaphore {
+	return fairqueue.NewSemaphore(perProcessor*runtime.GOMAXPROCS(0), "connections")
 }
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
@@ -27,8 +32,8 @@ func newTurns() *fairqueue.Semaphore {
 // all other clients wait behind them. So a connection holds a slot of its subnet while it passes through the run queue
 // once. On an idle node that takes no time. On a busy one the slots fill, and further connections wait in a fair queue
 // instead of the run queue. The slot is free again before the computation starts, so a client cannot keep it.
-func (c *Conn) awaitTurn() error {
-	release, err := c.limiter.turns.Acquire(c.ctx, c.key.flow())
+func (c *Conn) awaitTurn(turns *fairqueue.Semaphore) error {
+	release, err := turns.Acquire(c.ctx, c.flow)
 	if err != nil {
 		return net.ErrClosed
 	}
@@ -47,17 +52,24 @@ func (k subnetKey) flow() string {
 	return k.subnet.String()
 }
 
-// isInputExpensive reports whether an idle connection needs a turn for what it has received.
-func (c *Conn) isInputExpensive() bool {
-	inHandshake := c.limiter.limits.TLS && !c.established.Load()
-	return inHandshake || c.received.Load() > cheapBytes
+// awaitTurnForInput waits for the turn that an idle connection needs for what it has received, if any.
+func (c *Conn) awaitTurnForInput() error {
+	lim := c.limiter
+	inHandshake := lim.limits.TLS && !c.established.Load()
+	switch {
+	case inHandshake || c.received.Load() > shortBytes:
+		return c.awaitTurn(lim.longTurns)
+	case lim.open.Load() > crowd:
+		return c.awaitTurn(lim.shortTurns)
+	}
+	return nil
 }
 
 // BeginRequest is SetInUse(true) for a protocol whose connections are idle between requests. A pipelined request first
 // waits for a turn, because its connection would otherwise compute without ever waiting for the client.
 func (c *Conn) BeginRequest() {
 	if pipelined := c.received.Load() == 0; pipelined {
-		_ = c.awaitTurn() // the request fails on the closed connection
+		_ = c.awaitTurn(c.limiter.shortTurns) // the request fails on the closed connection
 	}
 	c.SetInUse(true)
 }

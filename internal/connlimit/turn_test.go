@@ -46,6 +46,18 @@ func TestTurns_AreTakenOnlyForExpensiveInput(t *testing.T) {
 	}
 }
 
+func TestTurns_AreTakenForShortRequestsOfACrowd(t *testing.T) {
+	t.Parallel()
+	p, turns := newPort(t, connlimit.Limits{Total: 1000}), 0
+	p.set.SetYield(func() { turns++ })
+	for range 600 {
+		_ = read(p.connect("client", "192.0.2.1"), 100)
+	}
+	if turns != 600-512 {
+		t.Errorf("got %d turns, want one for each connection beyond 512", turns)
+	}
+}
+
 func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
