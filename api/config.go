@@ -66,8 +66,8 @@ type Config struct {
 	// MaxHeaderBytes limits the request line and headers; larger requests get 431 and the connection is closed. Default 16
 	// KiB, to which net/http adds 4 KiB.
 	MaxHeaderBytes int
-	// MaxConnections limits open connections on the public listeners. A new connection evicts the one that has waited
-	// longest for its client. If all are active, the new connection is closed. Default 16,384.
+	// MaxConnections limits open connections on the public listeners. A new connection evicts one that has waited long
+	// for its client or its response. If all are active, the new connection is closed. Default 16,384.
 	MaxConnections int
 	// MaxConnectionsPerNetwork limits connections from one IPv4 /24 or IPv6 /48. Trusted proxies are exempt. Default
 	// 4,096; 0 = unlimited.

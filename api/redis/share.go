@@ -111,6 +111,6 @@ func (c *conn) claimShare() {
 	}
 	s.metrics.quotaExceeded.WithLabelValues(largest, quotaConnections).Inc()
 	s.quotaLog.Log(s.config.Logger, slog.LevelWarn, largest,
-		"the Redis port is at its connection limit; closing the longest-idle connection of the application with the most",
+		"the Redis port is at its connection limit; closing a long-idle connection of the application with the most",
 		slog.String("application", largest), slog.Int("connections", connections))
 }
