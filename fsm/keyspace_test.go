@@ -49,7 +49,8 @@ func TestKeyspace_ReplicasAgree(t *testing.T) {
 	a.must(putApplication(put))
 	for round := range testutil.Count(20, 60) {
 		replica := *a.log
-		replica.m = restored(t, snapshotOf(t, a.m), fsm.Options{HashSeed: g.Uint64(), Events: true})
+		options := fsm.Options{HashSeed: g.Uint64(), Events: true, HeapGapBytes: alwaysFragmented}
+		replica.m = restored(t, snapshotOf(t, a.m), options)
 		for step := range 50 {
 			tx := transaction(round*50 + step)
 			for range 1 + g.IntN(6) {

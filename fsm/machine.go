@@ -30,6 +30,9 @@ type Options struct {
 	Self func() string
 	// Events makes Apply return events. The state does not depend on it, so it may differ between nodes and runs.
 	Events bool
+	// HeapGapBytes returns the free memory between the objects of Go's heap. If there is much, Apply moves the plain keys.
+	// The state does not depend on it. It is called on the applying goroutine. nil = keys are never moved.
+	HeapGapBytes func() int64
 }
 
 const (
@@ -49,6 +52,7 @@ type Machine struct {
 	removalsPerEntry int
 	awaited          func(term uint64, origin string, incarnation uint64) bool
 	self             func() string
+	heapGapBytes     func() int64 // may be nil
 	observers        observers
 	summary          atomic.Pointer[Summary]
 }
@@ -64,6 +68,7 @@ func New(o Options) *Machine {
 		removalsPerEntry: cmp.Or(o.RemovalsPerEntry, DefaultRemovalsPerEntry),
 		awaited:          o.Awaited,
 		self:             o.Self,
+		heapGapBytes:     o.HeapGapBytes,
 		observers:        observers{removed: o.Removed, listeners: appdb.Listeners{}},
 	}
 	if m.awaited == nil {

@@ -34,7 +34,9 @@ type Table struct {
 	// application has its share of both.
 	tombstones, bans *ttlmap.Shared[tombstone]
 
-	retention keyRetention // not replicated
+	// Not replicated.
+	retention keyRetention
+	defrag    defragPass
 }
 
 const treeDegree = 32

@@ -90,6 +90,14 @@ func (t *Table) AllFrom(start [32]byte) iter.Seq[*Item] {
 	}
 }
 
+// FirstFrom returns the first item of AllFrom, or nil.
+func (t *Table) FirstFrom(start [32]byte) *Item {
+	for it := range t.AllFrom(start) {
+		return it
+	}
+	return nil
+}
+
 // All iterates over all items in hash order.
 func (t *Table) All() iter.Seq[*Item] { return t.AllFrom([32]byte{}) }
 

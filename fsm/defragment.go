@@ -1,0 +1,41 @@
+package fsm
+
+import "github.com/hydrastore/hydrastore/internal/keyspace"
+
+// Plain keys are ordinary objects on Go's heap, and quotas count only the live ones. An application that keeps one key
+// of each span, for one size class after the other, would occupy several times its quota. So each node moves the keys
+// when its heap has too many gaps, as Redis' activedefrag does. The replicated state does not change.
+
+const (
+	// A pass starts when the gaps exceed minHeapGapBytes plus this part of the budget. That is more than the garbage of
+	// one collection cycle can leave.
+	heapGapPart     = 12
+	minHeapGapBytes = 48 << 20
+	// entriesPerGapCheck spreads the cost of Options.HeapGapBytes.
+	entriesPerGapCheck = 16
+	// minDefragWork completes a pass even if little is written.
+	minDefragWork keyspace.Work = 250_000
+)
+
+// defragment does as much work of a pass as the entry has done, so that writes cannot outrun it. It pauses while a
+// snapshot runs.
+func (m *Machine) defragment(entryWork keyspace.Work) {
+	s := stateOf(m)
+	if s.SnapshotGen != 0 {
+		return
+	}
+	if !s.applications.IsDefragRunning() && m.isHeapFragmented() {
+		m.withWriteLock(s.applications.BeginDefrag)
+	}
+	for left := max(entryWork, minDefragWork); left > 0 && s.applications.IsDefragRunning(); {
+		m.withWriteLock(func() { left -= s.applications.Defrag(min(left, workPerLock)) })
+	}
+}
+
+func (m *Machine) isHeapFragmented() bool {
+	s := stateOf(m)
+	if m.heapGapBytes == nil || s.index%entriesPerGapCheck != 0 {
+		return false
+	}
+	return m.heapGapBytes() > minHeapGapBytes+s.budget.Bytes()/heapGapPart
+}

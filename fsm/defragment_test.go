@@ -1,0 +1,57 @@
+package fsm_test
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+)
+
+func alwaysFragmented() int64 { return math.MaxInt64 }
+
+// usedSpanBytes returns the memory of the spans that hold reachable objects. Its callers must not be parallel tests.
+func usedSpanBytes() int64 {
+	liveHeapBytes()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapInuse)
+}
+
+// Not parallel: it measures the heap.
+func TestDefragment_ReleasesSparseSpans(t *testing.T) {
+	const count, perSpan = 3500, 7 // Go's spans of 48 KiB hold seven strings of this size
+	value := strings.Repeat("x", 6900)
+	var gapBytes int64
+	a := newShop(t, fsm.Options{HeapGapBytes: func() int64 { return gapBytes }})
+	empty := usedSpanBytes()
+	for n := range count {
+		a.done(operation("set", fmt.Sprint(n), value))
+	}
+	for n := range count {
+		if n%perSpan != 0 {
+			a.done(operation("del", fmt.Sprint(n)))
+		}
+	}
+	a.entries = nil
+	sparse := usedSpanBytes() - empty
+	want := snapshotOf(t, a.m)
+	control := restored(t, want, fsm.Options{})
+	gapBytes = math.MaxInt64
+	for range 64 {
+		a.apply()
+		if _, err := control.Apply(a.index, term, a.entries[len(a.entries)-1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !bytes.Equal(snapshotOf(t, a.m), snapshotOf(t, control)) {
+		t.Error("the defragmented state differs from the control")
+	}
+	dense, accounted := usedSpanBytes()-empty, a.m.MemoryBytes()
+	if sparse < 3*accounted || dense > 2*accounted {
+		t.Errorf("the spans of a state of %d bytes went from %d to %d bytes", accounted, sparse, dense)
+	}
+}
