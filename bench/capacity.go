@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -37,16 +38,36 @@ func (o options) measureCapacity(ctx context.Context, l *testbed, r *report, pro
 		if f.native || f.repeats {
 			continue // Redis has no such sessions, or another framework has the same
 		}
-		for _, name := range []string{"redis-limited", "hydrastore"} {
+		targets := []string{"redis-limited", "hydrastore"}
+		runs := map[string][]capacityRow{}
+		for _, name := range slices.Repeat(targets, viewRuns) {
 			fmt.Fprintf(progress, "%s: filling %s\n", f.name, name)
 			row := capacityRow{Framework: f.name, Target: name}
 			if err := row.measure(ctx, l, f); err != nil {
 				return fmt.Errorf("%s, %s: %w", f.name, name, err)
 			}
-			r.Capacity = append(r.Capacity, row)
+			runs[name] = append(runs[name], row)
+		}
+		for _, name := range targets {
+			r.Capacity = append(r.Capacity, medianCapacity(runs[name]))
 		}
 	}
 	return nil
+}
+
+// medianCapacity returns the median of each column.
+func medianCapacity(runs []capacityRow) capacityRow {
+	var sessions, peaks []int64
+	var restarts []float64
+	for _, r := range runs {
+		sessions = append(sessions, r.Sessions)
+		peaks = append(peaks, r.Peak)
+		restarts = append(restarts, r.RestartCPU)
+	}
+	return capacityRow{
+		Framework: runs[0].Framework, Target: runs[0].Target,
+		Sessions: median(sessions), Peak: median(peaks), RestartCPU: median(restarts),
+	}
 }
 
 func (r *capacityRow) measure(ctx context.Context, l *testbed, f framework) error {
