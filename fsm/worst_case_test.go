@@ -433,6 +433,9 @@ func (f *worstCaseFixture) measure(c worstCase) (runs []appliedCase) {
 			runtime.GC() // the last run reuses pages, and no collection is in progress
 		}
 		f.reset(c)
+		if f.inScript { // the replies may differ now
+			f.recordAsScript(tx)
+		}
 	}
 	slices.SortFunc(runs, func(a, b appliedCase) int { return cmp.Compare(a.cpu, b.cpu) })
 	return runs
