@@ -38,7 +38,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	if err := s.staging.Assemble(e); err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	s.boundRetention()
+	m.boundRetention()
 	m.beginEntry(index, e)
 	m.compact(len(data))
 	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}

@@ -33,6 +33,9 @@ type Options struct {
 	// HeapGapBytes returns the free memory between the objects of Go's heap. If there is much, Apply moves the plain keys.
 	// The state does not depend on it. It is called on the applying goroutine. nil = keys are never moved.
 	HeapGapBytes func() int64
+	// HeapBytes returns the size of all objects in Go's heap. It corrects the estimate of what a snapshot retains, which
+	// is too high for values that COPY has shared. The state does not depend on it. nil = the estimate counts.
+	HeapBytes func() int64
 }
 
 const (
@@ -53,6 +56,7 @@ type Machine struct {
 	awaited          func(term uint64, origin string, incarnation uint64) bool
 	self             func() string
 	heapGapBytes     func() int64 // may be nil
+	heapBytes        func() int64 // may be nil
 	observers        observers
 	summary          atomic.Pointer[Summary]
 }
@@ -69,6 +73,7 @@ func New(o Options) *Machine {
 		awaited:          o.Awaited,
 		self:             o.Self,
 		heapGapBytes:     o.HeapGapBytes,
+		heapBytes:        o.HeapBytes,
 		observers:        observers{removed: o.Removed, listeners: appdb.Listeners{}},
 	}
 	if m.awaited == nil {

@@ -18,9 +18,10 @@ const (
 	minRetentionBytes = 16 << 20
 	// A paced snapshot may retain this part of its limit before it has written a record, because it sorts them first.
 	headStartPart = 4
-	// maxBlocksPerEntry is for how many blocks of a paced snapshot an entry waits while the limit is not exceeded. They
-	// take some tens of milliseconds, and earn about what a full entry retains when the budget is full.
-	maxBlocksPerEntry = 16
+	// minBlocksPerEntry is for how many blocks an entry waits if a paced snapshot retains more than it has earned. They
+	// take some tens of milliseconds.
+	minBlocksPerEntry = 16
+	blockBytes        = 256 << 10 // of a typical block
 )
 
 var (
@@ -42,7 +43,10 @@ type snapshotHold struct {
 	paced           bool
 	fragmentedBytes int64 // of the arena when the snapshot began
 	retainedFrom    int64 // state.retainedBytes when the snapshot began
-	records         int64 // sessions and plain keys
+	records         int64 // of sessions and plain keys, estimated
+	stateBytes      int64 // accounted when the snapshot began
+	overheadBytes   int64 // of the heap beyond stateBytes then
+	totalBytes      int64 // accounted and retained, before the previous entry
 
 	written  atomic.Int64  // of records
 	progress chan struct{} // capacity 1: a block is written, or a reader has left
@@ -53,14 +57,20 @@ type snapshotHold struct {
 }
 
 // newHold registers a new snapshot with the state.
-func (s *state) newHold(content *snapshotContent) *snapshotHold {
+func (m *Machine) newHold(content *snapshotContent) *snapshotHold {
+	s := stateOf(m)
 	generation := s.snapshots.Begin()
 	tracker := s.snapshots
 	h := &snapshotHold{
 		free:            func() { tracker.End(generation) },
 		fragmentedBytes: s.arena.FragmentedBytes(), retainedFrom: s.retainedBytes(),
-		records:  int64(s.sessions.n + s.applications.PlainKeyCount()),
+		records:  int64(s.sessions.n + s.applications.KeyRecordCount()),
 		progress: make(chan struct{}, 1), content: content,
+	}
+	h.stateBytes, _ = s.applications.MemoryBytes()
+	h.totalBytes = h.stateBytes
+	if m.heapBytes != nil {
+		h.overheadBytes = max(0, m.heapBytes()-h.stateBytes)
 	}
 	h.ended, h.cancel = context.WithCancelCause(context.Background())
 	s.holds = append(s.holds, h)
@@ -126,10 +136,9 @@ func (h *snapshotHold) wakeApply() {
 }
 
 // enforce keeps what the snapshot retains within limitBytes. It waits for a paced snapshot, and cancels any other.
-// One command can use up much of the limit, so the entries after it each wait only for a part of that debt.
-func (h *snapshotHold) enforce(retainedBytes, limitBytes int64) {
-	for blocks := 0; h.paced && h.isBeingRead() && retainedBytes > h.allowance(limitBytes); blocks++ {
-		if blocks >= maxBlocksPerEntry && retainedBytes <= limitBytes {
+func (h *snapshotHold) enforce(retainedBytes, limitBytes, maxBlocks int64) {
+	for blocks := int64(0); h.paced && h.isBeingRead() && retainedBytes > h.allowance(limitBytes); blocks++ {
+		if blocks >= maxBlocks && retainedBytes <= limitBytes {
 			return
 		}
 		select {
@@ -143,6 +152,19 @@ func (h *snapshotHold) enforce(retainedBytes, limitBytes int64) {
 	}
 }
 
+// blocksToAwait returns for how much of the snapshot an entry waits at most, while the limit is not exceeded: for the
+// same part as the previous entry has taken of the memory that was left. A large deletion is retained at once, but
+// takes no memory, and so does not stop apply.
+func (h *snapshotHold) blocksToAwait(totalBytes, leftBytes int64) int64 {
+	taken := totalBytes - h.totalBytes
+	h.totalBytes = totalBytes
+	if taken <= 0 || leftBytes <= 0 {
+		return minBlocksPerEntry
+	}
+	part := float64(taken) / float64(taken+leftBytes)
+	return minBlocksPerEntry + int64(part*float64(h.stateBytes/blockBytes))
+}
+
 // allowance returns the part of limitBytes that a paced snapshot has earned by its progress. Writes thus slow down
 // evenly, instead of stopping when the limit is reached.
 func (h *snapshotHold) allowance(limitBytes int64) int64 {
@@ -153,7 +175,8 @@ func (h *snapshotHold) allowance(limitBytes int64) int64 {
 
 // boundRetention enforces the limit of each running snapshot: the memory that the budget has left, plus its headroom.
 // Before a node has reported its memory, there is none.
-func (s *state) boundRetention() {
+func (m *Machine) boundRetention() {
+	s := stateOf(m)
 	s.holds = slices.DeleteFunc(s.holds, (*snapshotHold).hasEnded)
 	if len(s.holds) == 0 || s.budget.Bytes() == 0 {
 		return
@@ -161,7 +184,11 @@ func (s *state) boundRetention() {
 	accounted, _ := s.applications.MemoryBytes()
 	freeBytes := s.budget.Bytes() - accounted + s.budget.SnapshotBytes()
 	for _, h := range s.holds {
-		h.enforce(s.retainedBytes()-h.retainedFrom, max(minRetentionBytes, freeBytes-h.fragmentedBytes))
+		retained, limit := s.retainedBytes()-h.retainedFrom, max(minRetentionBytes, freeBytes-h.fragmentedBytes)
+		if m.heapBytes != nil && retained > limit/headStartPart {
+			retained = min(retained, max(0, m.heapBytes()-h.overheadBytes-accounted))
+		}
+		h.enforce(retained, limit, h.blocksToAwait(accounted+retained, limit-retained))
 	}
 }
 

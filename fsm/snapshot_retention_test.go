@@ -150,7 +150,7 @@ func TestPacedSnapshot_LargeDeletionDelaysEachEntryBriefly(t *testing.T) {
 		}()
 		synctest.Wait()
 		var keys []string
-		for n := range heldRecords / 2 {
+		for n := range heldRecords / 3 {
 			keys = append(keys, fmt.Sprint("cache:", n))
 		}
 		a.done(operation("del", keys...))
@@ -170,8 +170,34 @@ func TestPacedSnapshot_LargeDeletionDelaysEachEntryBriefly(t *testing.T) {
 				blocks++
 			}
 		}
-		if blocks == 0 || blocks > 20 {
-			t.Errorf("the next entry waited for %d of about 90 blocks, want 1 to 20", blocks)
+		if blocks == 0 || blocks > 25 {
+			t.Errorf("the next entry waited for %d of about 90 blocks, want 1 to 25", blocks)
 		}
 	})
+}
+
+// The copies share their memory with the keys that they replace, so the heap does not grow.
+func TestSnapshot_RetainsNoMoreThanTheHeapHas(t *testing.T) {
+	t.Parallel()
+	for _, heapGrows := range []bool{false, true} {
+		heapBytes := int64(100 << 20)
+		a := newShop(t, fsm.Options{HeapBytes: func() int64 { return heapBytes }})
+		a.done(operation("setrange", "large", "1000000", "x"))
+		replaceCopies := func() {
+			for n := range 24 {
+				a.done(operation("copy", "large", fmt.Sprint(n), "replace"))
+			}
+		}
+		replaceCopies()
+		a.must(reportMemory(256<<20, ""))
+		s := a.m.Snapshot()
+		if heapGrows {
+			heapBytes += 24 << 20
+		}
+		replaceCopies()
+		if canceled := s.Err() != nil; canceled != heapGrows {
+			t.Errorf("the heap grows: %v; the snapshot is canceled: %v", heapGrows, canceled)
+		}
+		s.Release()
+	}
 }

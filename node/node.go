@@ -66,7 +66,7 @@ func New(c Config) (*Node, error) {
 	}
 	n := &Node{config: c, logger: c.Logger}
 	n.fsm = fsm.New(fsm.Options{
-		HashSeed: binary.NativeEndian.Uint64(seed[:]), Events: true, HeapGapBytes: heapGapBytes,
+		HashSeed: binary.NativeEndian.Uint64(seed[:]), Events: true, HeapGapBytes: heapGapBytes, HeapBytes: heapBytes,
 		Awaited: func(term uint64, origin string, incarnation uint64) bool {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},

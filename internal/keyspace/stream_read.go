@@ -120,6 +120,9 @@ func xread(tx Tx, args []string) (Reply, error) {
 	case len(found) > 0:
 		return Reply{Kind: KindPairMap, Elems: found}, nil
 	case a.blocks:
+		if err := chargeElements(tx, int64(len(lastIDs)), formatCost); err != nil {
+			return Reply{}, err
+		}
 		return arrayOf(lastIDs, StreamID.reply).withKind(KindNullArray), nil
 	}
 	return nullArray(), nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -96,11 +97,11 @@ func (t *Table) removePlainKey(a *Application, db int, it *kvstore.Item, reason 
 	t.notifyRemoval(a, namedKey{keyID: keyID{db: db}, name: it.Name}, reason)
 }
 
-// PlainKeyCount returns the number of plain keys of all applications, including internal ones.
-func (t *Table) PlainKeyCount() (count int) {
+// KeyRecordCount estimates the records that a snapshot has for the plain keys of all applications.
+func (t *Table) KeyRecordCount() (count int) {
 	for _, a := range t.applications {
 		for db := range a.databases {
-			count += a.databases[db].Len
+			count += a.databases[db].Len + int(a.databases[db].Bytes/block.KeyRecordBytes)
 		}
 	}
 	return count
