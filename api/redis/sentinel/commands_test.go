@@ -88,15 +88,17 @@ func TestLimits_BoundEachConnection(t *testing.T) {
 	}
 }
 
-func TestLimits_EvictOnlyKeylessConnections(t *testing.T) {
+func TestLimits_KeyProtectsItsShareOfConnections(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "a", func(c *sentinel.Config) { c.Connections.Total = 2 })
 	key, withKey := n.applicationKey(), n.dial()
 	withKey.want("AUTH "+key, "+OK")
 	keyless := n.dial()
 	keyless.want("SUBSCRIBE +switch-master", "*[subscribe")
-	n.dial().want("AUTH "+key, "+OK")
+	beyondShare := n.dial()
+	beyondShare.want("AUTH "+key, "+OK")
 	keyless.want("", closed)
-	n.dial().want("", closed)
+	n.dial().want("PING", "+PONG")
+	beyondShare.want("", closed)
 	withKey.want("PING", "+PONG")
 }

@@ -22,8 +22,8 @@ type Config struct {
 	// TLSCertFile and TLSKeyFile (PEM) enable TLS, also for the probes of peers. Set both or neither. They are reloaded
 	// when they change.
 	TLSCertFile, TLSKeyFile string
-	// Connections limits the open connections. At a limit, a new one evicts the longest-idle one that has presented no
-	// application key. Default: 4,096 in total.
+	// Connections limits the open connections. At a limit, a new one evicts a long-idle one that is not protected by an
+	// application's key. A key protects up to half of them. Default: 4,096 in total.
 	Connections connlimit.Limits
 	// MaxStaleness is how long the node may be without a quorum before it sends its clients away. It must exceed the
 	// duration of an election. Default 3 s.

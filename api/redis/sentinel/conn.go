@@ -21,12 +21,13 @@ const writeTimeout = 10 * time.Second
 
 // conn is a client connection. One goroutine executes its commands, and another delivers its messages.
 type conn struct {
-	server   *Server
-	id       int64
-	raw      *connlimit.Conn
-	socket   net.Conn       // raw, or TLS over it
-	pending  chan []message // for deliverMessages
-	commands int            // so far; used only by the goroutine that executes them
+	server      *Server
+	id          int64
+	raw         *connlimit.Conn
+	socket      net.Conn       // raw, or TLS over it
+	pending     chan []message // for deliverMessages
+	commands    int            // so far; used only by the goroutine that executes them
+	protectedBy string         // likewise; the application in whose share the connection is, or ""
 
 	mu            sync.Mutex // held during a command or a delivery
 	out           resp.Writer
@@ -61,6 +62,7 @@ func (c *conn) serve() {
 	defer close(done)
 	defer c.server.handshakes.ObserveClosed(c.socket)
 	defer c.socket.Close()
+	defer c.unprotect()
 	c.server.running.Go(func() { c.deliverMessages(done) })
 	for in, open := newReader(c.socket), true; open; {
 		f, err := in.Next()
@@ -101,7 +103,7 @@ func (c *conn) handleFrame(f resp.Frame, err error) bool {
 		c.out.WriteReply(keyspace.ErrorReply(err))
 	}
 	c.raw.SetInUse(true)
-	c.raw.SetInUse(c.authenticated) // a keyless connection stays evictable, but is now the most recently used
+	c.raw.SetInUse(c.protectedBy != "") // any other connection stays evictable, but is now the most recently used
 	c.out.Flush()
 	return !c.closing
 }
@@ -122,16 +124,18 @@ func (c *conn) abort() { _ = c.raw.Close() }
 // login accepts the key of any application. It grants nothing but protection from eviction.
 func (c *conn) login(l resp.Login) error {
 	key, err := session.ParseKey(l.Password)
+	var opened contract.Keyspace
 	if err == nil {
 		call := contract.Call{Key: key}
 		if tcp, ok := c.raw.RemoteAddr().(*net.TCPAddr); ok {
 			call.Address = tcp.AddrPort().Addr().Unmap()
 		}
-		_, err = c.server.node.OpenKeyspace(c.server.ctx, call, l.User)
+		opened, err = c.server.node.OpenKeyspace(c.server.ctx, call, l.User)
 	}
 	switch session.CodeOf(err) {
 	case "":
 		c.authenticated, c.failedLogins = true, 0
+		c.protect(opened.Application().Name)
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid:
 		c.failedLogins++
 		c.closing = c.failedLogins >= resp.MaxLoginAttempts

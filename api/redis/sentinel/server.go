@@ -43,6 +43,7 @@ type Server struct {
 	self       endpoint    // of this node's Redis port
 	tls        *tls.Config // may be nil
 	limiter    *connlimit.Limiter
+	shares     *protectionShares
 	metrics    *metrics
 	lastID     atomic.Int64
 	handshakes handshake.Monitor
@@ -72,7 +73,7 @@ func New(config Config, node Node) (*Server, error) {
 	config.Connections.TLS = config.TLSCertFile != ""
 	s := &Server{
 		config: config, node: node, self: splitEndpoint(config.RedisAddress), limiter: connlimit.New(config.Connections),
-		conns: map[*conn]struct{}{},
+		shares: newProtectionShares(config.Connections.Total), conns: map[*conn]struct{}{},
 	}
 	if config.TLSCertFile != "" {
 		if s.tls, err = tlsreload.ServerConfig(config.TLSCertFile, config.TLSKeyFile, config.Logger); err != nil {

@@ -366,8 +366,8 @@ func (l *loader) protocolSettings() []Setting {
 			Help:  "Name of the master for which Sentinel clients ask. It must be equal on all nodes."},
 		{Key: "protocols.sentinel.max_connections", Default: "4096", requires: "protocols.sentinel.listen",
 			value: intRangeParser(16, 1_000_000).bindTo(&p.SentinelMaxConnections),
-			Help: "Maximum number of Sentinel connections, at most that of the Redis port. A new one evicts the " +
-				"longest-idle one that has presented no application key."},
+			Help: "Maximum number of Sentinel connections, at most that of the Redis port. A new one evicts a " +
+				"long-idle one. An application's key protects up to half of them from that."},
 		{Key: "protocols.faircom", Default: "false", DevDefault: "true", value: boolParser().bindTo(&p.FairCom),
 			Help: "Serve the session actions of FairCom's JSON Admin API at `POST /api`, under the policy `faircom`. " +
 				"See [protocols](protocols/README.md)."},
