@@ -15,7 +15,7 @@ import (
 // 1/4 for all other callers even while the former are waiting.
 const reservedShare = 4
 
-// checkCost is the cost of a check in the queue. All checks count alike, so the value is arbitrary.
+// checkCost is the cost of a check of the first tier. It doubles with each tier; only the ratios matter.
 const checkCost = time.Millisecond
 
 // PasswordCheckQueue limits concurrent and waiting password checks. It schedules callers by origin, so that a flood of
@@ -23,9 +23,9 @@ const checkCost = time.Millisecond
 //
 //  1. Callers from known networks go first. A quarter of the slots is reserved for them, and a quarter for the others
 //     even when many known callers are waiting.
-//  2. Within both classes, subnets form tiers by their recent attempts, and the tiers take turns. From a known network,
-//     only unsuccessful attempts count. A flood from many subnets soon has the last tier to itself, so it locks out
-//     neither a user from another subnet nor that user's next attempts.
+//  2. Within both classes, subnets form tiers by their recent attempts, and each tier gets half the turns of the one
+//     before. From a known network, only unsuccessful attempts count. A flood from many subnets soon has the last tier
+//     to itself, so it locks out neither a user from another subnet nor that user's next attempts.
 //  3. Within each tier, subnets (IPv4 /24, IPv6 /48) take turns, as do the networks within a subnet (IPv4 address,
 //     IPv6 /64), and the users within a network. A user can make many networks known, so from the third on,
 //     one user's checks share a single turn.
@@ -150,18 +150,19 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 		q.admitLocked(w)
 		return
 	}
-	path := q.pathLocked(w)
+	tier := q.recent.tier(w.subnet)
+	path, cost := q.pathLocked(w, tier), checkCost<<tier
 	// Known callers get more than the equal share that the queue's estimate assumes, and only the count limits them.
-	if !w.known && !q.waiting.Admits(ctx, path, checkCost) {
+	if !w.known && !q.waiting.Admits(ctx, path, cost) {
 		q.rejectLocked(w)
 		return
 	}
 	if q.waiting.Len() >= q.maxWaiting {
-		evicted := q.waiting.Victim(path, checkCost, q.random)
+		evicted := q.waiting.Victim(path, cost, q.random)
 		q.waiting.Remove(evicted)
 		q.rejectLocked(evicted.Value)
 	}
-	w.item = q.waiting.Push(path, checkCost, w)
+	w.item = q.waiting.Push(path, cost, w)
 }
 
 // repeatedNames takes the place of a subnet in the paths of users who have many pending checks.
@@ -170,8 +171,7 @@ type repeatedNames struct{}
 // maxSharesPerUser is how many pending checks of one user count towards their subnets.
 const maxSharesPerUser = 2
 
-func (q *PasswordCheckQueue) pathLocked(w *waiter) []any {
-	tier := q.recent.tier(w.subnet)
+func (q *PasswordCheckQueue) pathLocked(w *waiter, tier int) []any {
 	if w.known && q.pending[w.user] > maxSharesPerUser {
 		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet}
 	}

@@ -432,6 +432,27 @@ func TestCheckQueue_GuessesFromManySubnetsSpareRepeatedAttempts(t *testing.T) {
 	}
 }
 
+func TestCheckQueue_FloodSparesManyNewSubnetsAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(1, 256)
+		ctx, stop := context.WithCancel(t.Context())
+		flood(ctx, queue, func(n int) auth.Caller { return auth.Caller{User: fmt.Sprint("guess", n)} }, 15*time.Second)
+		var logins sync.WaitGroup
+		for i := range 16 {
+			logins.Go(func() {
+				c := auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: fmt.Sprint(i)}
+				if err := check(t.Context(), queue, c); err != nil {
+					t.Errorf("subnet %d: %v", i, err)
+				}
+			})
+		}
+		logins.Wait()
+		stop()
+		time.Sleep(time.Second)
+	})
+}
+
 func TestHasher_UnknownNetworksLeaveOneSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
