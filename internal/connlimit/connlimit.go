@@ -210,8 +210,12 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 // candidateDivisor makes the longest-idle sixteenth of Limits.Total the candidates for eviction.
 const candidateDivisor = 16
 
-// chooseVictimLocked returns the candidate whose subnet has the most connections, so that a flood displaces its own
-// before the idle ones of other clients. It returns nil if all are in use or new.
+// smallSubnet is the number of connections up to which subnets count as equal. Otherwise a flood with one connection
+// from each of thousands of subnets would displace every ordinary client.
+const smallSubnet = 32
+
+// chooseVictimLocked returns the first candidate whose subnet has the most connections, so that a flood displaces its
+// own before the idle ones of other clients. It returns nil if all are in use or new.
 func (lim *Limiter) chooseVictimLocked(conns *list.List) (victim *Conn) {
 	now, candidates := time.Now(), max(1, lim.limits.Total/candidateDivisor)
 	for e := conns.Front(); e != nil && candidates > 0; e = e.Next() {
@@ -220,7 +224,7 @@ func (lim *Limiter) chooseVictimLocked(conns *list.List) (victim *Conn) {
 			continue
 		}
 		candidates--
-		if victim == nil || c.subnet.Len() > victim.subnet.Len() {
+		if victim == nil || c.subnet.Len() > max(smallSubnet, victim.subnet.Len()) {
 			victim = c
 		}
 	}
@@ -293,6 +297,10 @@ func (c *Conn) SetInUse(inUse bool) {
 		c.established.Store(true)
 		c.forgetReceived()
 	}
+	c.moveToBack()
+}
+
+func (c *Conn) moveToBack() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.limiter.moveToBackLocked(c)

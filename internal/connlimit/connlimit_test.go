@@ -1,6 +1,7 @@
 package connlimit_test
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"testing"
@@ -205,5 +206,20 @@ func TestSet_FloodDisplacesItsOwnConnectionsFirst(t *testing.T) {
 	for range 1000 {
 		p.connect("flood", "192.0.2.1")
 	}
+	p.wantClosed()
+}
+
+func TestSet_FloodFromManySubnetsSparesActiveClient(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 64})
+	flood := func(n int) { p.set.Add(&fakeConn{from: fmt.Sprintf("10.0.%d.1", n)}) }
+	waiting := p.connect("waits for its turn", "198.51.100.1")
+	flood(0)
+	p.connect("second of its subnet", "198.51.100.1")
+	for n := 1; n < 62; n++ {
+		flood(n)
+	}
+	p.set.SetYield(func() { flood(62) })
+	_ = read(waiting, 4096)
 	p.wantClosed()
 }

@@ -7,7 +7,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		return n, err
 	}
 	c.countReceived(int64(n))
-	if err := c.awaitTurnForInput(); err != nil {
+	if err := c.awaitTurnForInput(n); err != nil {
 		return 0, err
 	}
 	return n, err

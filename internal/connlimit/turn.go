@@ -52,17 +52,23 @@ func (k subnetKey) flow() string {
 	return k.subnet.String()
 }
 
-// awaitTurnForInput waits for the turn that an idle connection needs for what it has received, if any.
-func (c *Conn) awaitTurnForInput() error {
+// awaitTurnForInput waits for the turn that an idle connection needs after it has read n bytes, if any.
+func (c *Conn) awaitTurnForInput(n int) error {
 	lim := c.limiter
+	var turns *fairqueue.Semaphore
 	inHandshake := lim.limits.TLS && !c.established.Load()
 	switch {
 	case inHandshake || c.received.Load() > shortBytes:
-		return c.awaitTurn(lim.longTurns)
+		turns = lim.longTurns
 	case lim.open.Load() > crowd:
-		return c.awaitTurn(lim.shortTurns)
+		turns = lim.shortTurns
+	default:
+		return nil
 	}
-	return nil
+	if beginsRequest := c.received.Load() == int64(n); beginsRequest {
+		c.moveToBack() // or the time for which it was idle would have it evicted during the wait
+	}
+	return c.awaitTurn(turns)
 }
 
 // BeginRequest is SetInUse(true) for a protocol whose connections are idle between requests. A pipelined request first
