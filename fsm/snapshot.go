@@ -62,17 +62,17 @@ type snapshotContent struct {
 
 // Snapshot freezes the state. It copies chunk directories, not sessions. The caller must Release it. It never delays
 // Apply, which cancels it instead if the old versions that it retains exceed the free memory.
-func (m *Machine) Snapshot() Snapshot { return m.snapshot() }
+func (m *Machine) Snapshot() Snapshot { return newSnapshot(m) }
 
 // PacedSnapshot is Snapshot for the compaction of the log, which must succeed under any load. While its WriteTo runs,
 // Apply waits for that to make progress instead of canceling it. The writer must therefore not wait for Apply.
 func (m *Machine) PacedSnapshot() Snapshot {
-	snap := m.snapshot()
+	snap := newSnapshot(m)
 	snap.paced = true
 	return snap
 }
 
-func (m *Machine) snapshot() *snapshot {
+func newSnapshot(m *Machine) *snapshot {
 	s := stateOf(m)
 	header := s.encodeHeader()
 	c := &snapshotContent{
@@ -84,7 +84,7 @@ func (m *Machine) snapshot() *snapshot {
 	c.sections = append(s.registry.Freeze(header), c.userSection(), c.sessionSection())
 	slices.SortStableFunc(c.sections, func(a, b table.Section) int { return cmp.Compare(a.Kind, b.Kind) })
 	return &snapshot{
-		snapshotHold: m.newHold(c), header: header, accountCount: s.users.accounts.Len(), sessionCount: s.sessions.n,
+		snapshotHold: newHold(m, c), header: header, accountCount: s.users.accounts.Len(), sessionCount: s.sessions.n,
 	}
 }
 

@@ -57,7 +57,7 @@ type snapshotHold struct {
 }
 
 // newHold registers a new snapshot with the state.
-func (m *Machine) newHold(content *snapshotContent) *snapshotHold {
+func newHold(m *Machine, content *snapshotContent) *snapshotHold {
 	s := stateOf(m)
 	generation := s.snapshots.Begin()
 	tracker := s.snapshots
