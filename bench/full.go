@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -193,33 +192,44 @@ func (c *fullCluster) resize(ctx context.Context) error {
 	return fillUntilRejected(ctx, c.healthy, c.framework(), 2*c.users)
 }
 
-// overwriteUntilSnapshot overwrites all sessions of the first fill, as often as the leader needs to write a snapshot.
+// overwrite saves a random choice of the sessions of the first fill, or all of them if count exceeds their number.
+func (c *fullCluster) overwrite(ctx context.Context, count int) error {
+	const workers, batch = 8, 100
+	s := &site{framework: c.framework(), target: c.healthy}
+	users := rand.Perm(c.users - workers*batch) // the last logins have gaps
+	users = slices.DeleteFunc(users, func(user int) bool { return user == 0 })
+	users = users[:min(count, len(users))]
+	var running sync.WaitGroup
+	errs := make([]error, workers)
+	for i := range workers {
+		running.Go(func() { errs[i] = s.logIn(ctx, i, users[i*len(users)/workers:(i+1)*len(users)/workers], batch) })
+	}
+	running.Wait()
+	return errors.Join(errs...)
+}
+
+// overwriteUntilSnapshot overwrites all sessions of the first fill, until each healthy node has begun and finished a
+// snapshot.
 func (c *fullCluster) overwriteUntilSnapshot(ctx context.Context) error {
-	before := snapshotPositions(c.all.servers[0])
-	for slices.Equal(snapshotPositions(c.all.servers[0]), before) {
-		const workers, batch = 8, 100
-		s := &site{framework: c.framework(), target: c.healthy}
-		users := rand.Perm(c.users - workers*batch) // the last logins have gaps
-		users = slices.DeleteFunc(users, func(user int) bool { return user == 0 })
-		var running sync.WaitGroup
-		errs := make([]error, workers)
-		for i := range workers {
-			running.Go(func() { errs[i] = s.logIn(ctx, i, users[i*len(users)/workers:(i+1)*len(users)/workers], batch) })
-		}
-		running.Wait()
-		if err := errors.Join(errs...); err != nil {
+	begin := time.Now()
+	lacksSnapshot := func(s *server) bool { return len(snapshotPositions(s, begin)) == 0 }
+	for slices.ContainsFunc(c.all.servers[:2], lacksSnapshot) {
+		if err := c.overwrite(ctx, c.users); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// snapshotPositions returns the term and index of each finished snapshot of a node.
-func snapshotPositions(s *server) (positions []string) {
-	names, _ := filepath.Glob(filepath.Join(s.command.Dir, "snapshots", "*[0-9]")) // the pattern is valid
-	for _, name := range names {
-		name = filepath.Base(name)
-		positions = append(positions, name[:strings.LastIndex(name, "-")])
+// snapshotPositions returns the term and index of each finished snapshot that a node has begun since a time.
+func snapshotPositions(s *server, since time.Time) (positions []string) {
+	paths, _ := filepath.Glob(filepath.Join(s.command.Dir, "snapshots", "*[0-9]")) // the pattern is valid
+	for _, path := range paths {
+		var term, index, beginMS int64
+		_, err := fmt.Sscanf(filepath.Base(path), "%d-%d-%d", &term, &index, &beginMS)
+		if err == nil && beginMS >= since.UnixMilli() {
+			positions = append(positions, fmt.Sprint(term, "-", index))
+		}
 	}
 	return positions
 }
@@ -233,16 +243,17 @@ func (c *fullCluster) restart(ctx context.Context) error {
 
 // rejoin pauses a node with its full state, until the leader has compacted the entries that it misses.
 func (c *fullCluster) rejoin(ctx context.Context) error {
-	paused := c.all.servers[2]
-	before := snapshotPositions(paused)
+	paused, begin := c.all.servers[2], time.Now()
 	err := errors.Join(
-		paused.command.Process.Signal(syscall.SIGSTOP), c.overwriteUntilSnapshot(ctx),
-		paused.command.Process.Signal(syscall.SIGCONT), c.awaitLastNode(ctx),
+		paused.command.Process.Signal(syscall.SIGSTOP),
+		c.overwrite(ctx, c.users/4), // more than the log keeps before a snapshot
+		c.overwriteUntilSnapshot(ctx),
+		paused.command.Process.Signal(syscall.SIGCONT),
+		c.awaitLastNode(ctx),
 	)
-	isReceived := func(position string) bool {
-		return !slices.Contains(before, position) && slices.Contains(snapshotPositions(c.all.servers[0]), position)
-	}
-	if err == nil && !slices.ContainsFunc(snapshotPositions(paused), isReceived) {
+	offered := slices.Concat(snapshotPositions(c.all.servers[0], begin), snapshotPositions(c.all.servers[1], begin))
+	isReceived := func(position string) bool { return slices.Contains(offered, position) }
+	if err == nil && !slices.ContainsFunc(snapshotPositions(paused, begin), isReceived) {
 		return errors.New("the node has caught up without the leader's snapshot")
 	}
 	return err
