@@ -76,7 +76,9 @@ func (t *testbed) redisSingle(ctx context.Context, p *target) error {
 
 // redisLimited starts a Redis without replicas that fits into capacityMemory, and that a restart loses nothing of.
 func (t *testbed) redisLimited(ctx context.Context, p *target) error {
-	return t.startSingleRedis(ctx, p, "--appendonly", "yes", "--maxmemory", fmt.Sprint(capacityMemory/4*3))
+	// With the default appendfsync, Redis can postpone a write beyond its reply, and lose it when it is killed.
+	return t.startSingleRedis(ctx, p,
+		"--appendonly", "yes", "--appendfsync", "always", "--maxmemory", fmt.Sprint(capacityMemory/4*3))
 }
 
 func (t *testbed) startSingleRedis(ctx context.Context, p *target, settings ...string) error {
