@@ -53,7 +53,8 @@ func (s *connectionShares) add(application string, c *conn) (largest string, con
 	return largest, connections
 }
 
-// idleSamples is how many connections longestIdle compares. Visiting thousands would cost more than the rest of a login.
+// idleSamples is how many connections longestIdle compares. Visiting thousands would cost more than the rest of a
+// login.
 const idleSamples = 64
 
 // longestIdle returns the longest-idle one of a random sample of connections.

@@ -23,8 +23,8 @@ type relocatable interface {
 }
 
 // Relocate returns a value that equals v, with some of its members in new memory, and the work of that. A caller that
-// relocates the whole value begins with end = math.MaxInt, and passes the returned value and end to the next call, until
-// end is 0. The value may be changed between two calls; members that move past end are then skipped.
+// relocates the whole value begins with end = math.MaxInt, and passes the returned value and end to the next call,
+// until end is 0. The value may be changed between two calls; members that move past end are then skipped.
 //
 // v must be a value of this package. The work is not deterministic.
 func Relocate(v Value, end int) (_ Value, nextEnd int, _ Work) {

@@ -78,7 +78,8 @@ func (v Value) Decode() (string, error) {
 	buffer := decodeBuffers.Get().(*[MaxBytes]byte)
 	defer decodeBuffers.Put(buffer)
 	length := v.OriginalLen()
-	original := append(buffer[:0], v.Tag())
+	buffer[0] = v.Tag()
+	original := buffer[:1]
 	for ops := []byte(v[headerBytes:]); len(ops) > 0; {
 		head, n := binary.Uvarint(ops)
 		if n <= 0 || head/opKinds > uint64(length-len(original)) {
