@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -31,6 +32,34 @@ func TestBudget_BoundsEachKindOfState(t *testing.T) {
 			t.Errorf("%s: accepted %d times 10 kB, want about 1 MiB", command, accepted)
 		}
 		w.play(test.want, strings.Split(test.last, "; ")...)
+	}
+}
+
+// A key of a few bytes costs a blocked client a queue entry of hundreds.
+func TestBudget_ChargesEachKeyOfBlockedClients(t *testing.T) {
+	t.Parallel()
+	const (
+		keys      = 200
+		uncharged = 8 << 10 // of each connection
+	)
+	var names strings.Builder
+	for i := range keys {
+		fmt.Fprintf(&names, " k%d", i)
+	}
+	for name, test := range map[string]struct {
+		command     string
+		bytesPerKey float64
+	}{
+		"BLPOP": {"BLPOP" + names.String() + " 0", 192},
+		"XREAD": {"XREAD BLOCK 0 STREAMS" + names.String() + strings.Repeat(" $", keys), 512},
+	} {
+		h := start(t)
+		blocked := h.block(test.command)
+		if got, want := h.held(), keys*test.bytesPerKey-uncharged; got < want {
+			t.Errorf("%s: charged %v bytes, want at least %v", name, got, want)
+		}
+		blocked.Close()
+		testutil.Eventually(t, name+" releases its bytes", func() bool { return h.held() == 0 })
 	}
 }
 
