@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
 )
@@ -22,11 +21,22 @@ const (
 	maxAttemptsBytes = 4096
 )
 
-// attemptCookies returns the attempts of r's browser, the oldest first (RFC 6265, section 5.4).
-func attemptCookies(r *protocol.Request) []*http.Cookie {
-	return slices.DeleteFunc((&http.Request{Header: r.Header}).Cookies(), func(c *http.Cookie) bool {
-		return !strings.HasPrefix(c.Name, attemptCookiePrefix)
-	})
+func attemptCookieName(n int) string { return attemptCookiePrefix + strconv.Itoa(n) }
+
+// attemptCookies returns the attempts of r's browser, the oldest first (RFC 6265, section 5.4). There are at most
+// maxAttempts, so that a request cannot choose how many cookies its response deletes.
+func attemptCookies(r *protocol.Request) (attempts []*http.Cookie) {
+	unseen := map[string]bool{}
+	for n := range maxAttempts {
+		unseen[attemptCookieName(n)] = true
+	}
+	for _, c := range (&http.Request{Header: r.Header}).Cookies() {
+		if unseen[c.Name] {
+			delete(unseen, c.Name)
+			attempts = append(attempts, c)
+		}
+	}
+	return attempts
 }
 
 // addAttemptCookie sets the cookie of a new attempt, and deletes the oldest ones that leave no room for it.
@@ -41,7 +51,7 @@ func addAttemptCookie(r *protocol.Request, header http.Header, value string) {
 		}
 	}
 	for _, n := range rand.Perm(maxAttempts) {
-		if name := attemptCookiePrefix + strconv.Itoa(n); !kept[name] {
+		if name := attemptCookieName(n); !kept[name] {
 			setAttemptCookie(header, name, value, int(attemptLifetime.Seconds()))
 			return
 		}

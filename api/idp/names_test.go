@@ -3,6 +3,7 @@ package idp_test
 import (
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -108,5 +109,17 @@ func TestLogin_BoundsCookiesOfUnfinishedAttempts(t *testing.T) {
 			t.Errorf("got %d cookies with %d bytes", len(b.cookies), bytes)
 		}
 		b.want(b.get(b.provider.Authorize(last)), http.StatusSeeOther, "")
+	}
+}
+
+func TestLogin_DeletesOnlyCookiesThatItCanHaveSet(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	for n := range 20 {
+		b.cookies["__Host-hydrastore-oidc-"+strconv.Itoa(n)] = "stale"
+	}
+	const want = 2 // the oldest attempt is deleted, and its name is used again
+	if got := b.post(sitePath, "").Header()["Set-Cookie"]; len(got) != want {
+		t.Errorf("got %d cookies, want %d: %q", len(got), want, got)
 	}
 }
