@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -222,6 +223,31 @@ func TestForwardAuth_Proxies(t *testing.T) {
 			})
 		}
 	})
+}
+
+// nginx has no health checks. It skips a node whose response to any client has failed.
+func TestForwardAuth_NginxServesOthersAfterOneCheckFailed(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	nodes := &cluster{}
+	for range 3 {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("X-Forwarded-Uri") == "/overloaded" {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}))
+		t.Cleanup(node.Close)
+		nodes.nodes = append(nodes.nodes, &server{api: node.Listener.Addr().String()})
+	}
+	l := startProxy(t, nodes, proxies()[0], site(t))
+	for range 10 {
+		if _, err := l.expect(http.StatusServiceUnavailable, script("/overloaded")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := l.expect(http.StatusOK, script("/")); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 var siteKeyPattern = regexp.MustCompile(`hs_[\w-]+`)
