@@ -35,7 +35,7 @@ func (m *Machine) UserMemoryUsage() float64 {
 		if available == 0 {
 			return 0
 		}
-		return float64(used) / float64(available)
+		return float64(max(0, used)) / float64(available) // applications can be charged more than they hold
 	})
 }
 

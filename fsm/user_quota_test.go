@@ -188,6 +188,24 @@ func TestMemoryBudget_UsersLeaveQuotasOfApplications(t *testing.T) {
 	}
 }
 
+func TestMemoryBudget_ApplicationPaysForNamesOfItsUsers(t *testing.T) {
+	t.Parallel()
+	for realm, prefix := range map[string]string{"": "shop/", session.ClusterRealm: ""} {
+		a := &shop{log: newLog(t, fsm.Options{}), name: "shop", ids: 100}
+		settings := application("shop", 0)
+		settings.Settings.Realm = realm
+		a.must(putApplication(settings))
+		a.must(reportMemory(smallNodeBytes, ""))
+		before := a.m.UserMemoryUsage()
+		for n := 1; n <= 100; n++ {
+			a.done(setText(n, "cart", fmt.Sprintf("%s%0120d", prefix, n)))
+		}
+		if after := a.m.UserMemoryUsage(); after > before {
+			t.Errorf("realm %q: the usage of the users' memory rose from %v to %v", realm, before, after)
+		}
+	}
+}
+
 func TestMemoryBudget_NewApplicationLeavesMemoryOfUsers(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})

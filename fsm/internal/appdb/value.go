@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/username"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // The value of a session key is one blob: a byte with the keyspace.Type, then the string, or the elements, each after
@@ -115,13 +116,15 @@ const (
 )
 
 // sessionSize returns what a session key counts against its application's quota. Each is charged as if it were its
-// owner's only one, so that the quota covers the users, too. The name of an account is omitted, because it can change.
+// owner's only one, so that the quota covers the users, too. An account can be renamed, so it counts with the longest
+// name.
 func sessionSize(nameLength int, owner string, v compress.Value) int64 {
 	size := budget.SessionRecordBytes + budget.UserRecordBytes + mem.BlobSize(nameHeaderBytes+nameLength)
+	ownerLength := session.MaxUserNameBytes
 	if username.IsAppUser(owner) {
-		size += mem.BlobSize(len(owner))
+		ownerLength = len(owner)
 	}
-	return size + mem.BlobSize(len(v))
+	return size + mem.BlobSize(ownerLength) + mem.BlobSize(len(v))
 }
 
 // SessionKeyBytes returns what a session key counts against its application's quota, if its user's id is a UUID.
