@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -28,17 +29,27 @@ func (p *pageHandler) redirectToLoginHost(path string) formHandler {
 }
 
 // beginHandoff returns the redirect to the login host, which replaces the password form of a registered site.
-// maxAuthAge is in seconds; "" = no limit.
-func (p *pageHandler) beginHandoff(r *protocol.Request, returnTo, maxAuthAge string) protocol.Response {
+// A maxAuthAge of 0 is no limit.
+func (p *pageHandler) beginHandoff(r *protocol.Request, returnTo string, maxAuthAge time.Duration) protocol.Response {
 	verifier := cmp.Or(handoffVerifier(r), rand.Text()) // several tabs share one
 	site, _ := r.Call.Audience.Site()
 	query := url.Values{"site": {site}, "challenge": {contract.SiteChallenge(verifier)}}
-	if maxAuthAge != "" {
-		query.Set("max_auth_age", maxAuthAge)
+	if maxAuthAge != 0 {
+		query.Set("max_auth_age", apiv1.Seconds(maxAuthAge).String())
 	}
 	resp := redirect(pageHandoff, p.sites.loginOrigin+p.handoffPath(query, returnTo))
 	setHandoffCookie(resp.Header, verifier)
 	return resp
+}
+
+// maxAuthAgeOf returns the parameter max_auth_age, or 0 unless that is a positive number of seconds.
+func maxAuthAgeOf(query url.Values) time.Duration {
+	seconds, err := strconv.ParseFloat(query.Get("max_auth_age"), 64)
+	if err == nil && seconds > 0 {
+		age := time.Duration(apiv1.SecondsFromFloat(seconds))
+		return min(max(age, time.Millisecond), contract.MaxTimeout)
+	}
+	return 0
 }
 
 // handoffPath returns the path and query of a hand-off. It shortens returnTo until the result fits into the return
@@ -74,10 +85,8 @@ func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query 
 	if origin == "" || !p.sites.isLoginHost(r) || len(h.Challenge) != len(contract.SiteChallenge("")) {
 		return protocol.Response{}, errUnknownSite()
 	}
-	c, age := callWithCookieSessionKey(r), query.Get("max_auth_age")
-	if seconds, err := strconv.ParseFloat(age, 64); err == nil && seconds > 0 {
-		c.MaxAuthAge = time.Duration(min(seconds, contract.MaxTimeout.Seconds()) * float64(time.Second))
-	}
+	c := callWithCookieSessionKey(r)
+	c.MaxAuthAge = maxAuthAgeOf(query)
 	code, err := p.service.IssueSiteCode(ctx, c, h)
 	if err == nil {
 		back := url.Values{"code": {code}, "return_to": {safeReturnPath(query)}}
@@ -89,7 +98,7 @@ func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query 
 	}
 	switch session.CodeOf(err) {
 	case session.CodeReauthenticate:
-		login.Set("max_auth_age", age)
+		login.Set("max_auth_age", apiv1.Seconds(c.MaxAuthAge).String())
 	case session.CodeUnauthenticated:
 	default:
 		return protocol.Response{}, err
@@ -123,9 +132,13 @@ func (p *pageHandler) redeemCode(
 	return protocol.Response{}, &pageError{view: v, err: err}
 }
 
-// handoffVerifier returns the value of the hand-off cookie, or "" if there is none.
+// maxVerifierBytes is the limit of a code verifier in RFC 7636, section 4.1. A response repeats the verifier.
+const maxVerifierBytes = 128
+
+// handoffVerifier returns the value of the hand-off cookie, or "" if there is no valid one.
 func handoffVerifier(r *protocol.Request) string {
-	if found := (&http.Request{Header: r.Header}).CookiesNamed(protocol.HandoffCookie); len(found) == 1 {
+	found := (&http.Request{Header: r.Header}).CookiesNamed(protocol.HandoffCookie)
+	if len(found) == 1 && len(found[0].Value) <= maxVerifierBytes {
 		return found[0].Value
 	}
 	return ""

@@ -283,6 +283,21 @@ func TestHandoff_ReauthenticationReachesOnlyTheRequestingSite(t *testing.T) {
 	}
 }
 
+// A proxy takes a response with oversized headers for a failure of the node.
+func TestHandoff_RepeatsNoUnboundedInput(t *testing.T) {
+	b := newSingleSignOnFixture(t).multiHostBrowser()
+	long := "300." + strings.Repeat("0", 200)
+	b.jar.SetCookies(&url.URL{Scheme: "https", Host: "wiki.example.com"},
+		[]*http.Cookie{{Name: protocol.HandoffCookie, Value: long}})
+	p := b.send(wiki+loginPage+"?max_auth_age="+long, nil)
+	if got := b.address.Query().Get("max_auth_age"); got != "300" {
+		t.Errorf("the redirect has a max_auth_age of %q, want 300", got)
+	}
+	if got := p.Header.Get("Set-Cookie"); got == "" || strings.Contains(got, long) {
+		t.Errorf("got the cookie %q, want a new verifier", got)
+	}
+}
+
 func TestHandoff_ExpiredGroupsNeedThePassword(t *testing.T) {
 	b := newSingleSignOnFixture(t, &fakeDirectory{groups: []string{"finance"}}).multiHostBrowser()
 	b.logInAt(wiki, "zoe", "")

@@ -31,7 +31,7 @@ func (p *pageHandler) showLogin(ctx context.Context, r *protocol.Request, query 
 	}
 	// A logged-in user gets a page, so that a proxy that sends the check with a wrong host causes no redirect loop.
 	if p.sites.isRegistered(r) && !v.LoggedIn {
-		return p.beginHandoff(r, v.ReturnTo, query.Get("max_auth_age")), nil
+		return p.beginHandoff(r, v.ReturnTo, maxAuthAgeOf(query)), nil
 	}
 	// A reauthentication gets a page, too: the provider may return without having made the login recent.
 	if p.loginProvider != nil && !v.LoggedIn && !v.Again {
