@@ -24,7 +24,7 @@ func (m *Machine) defragment(entryWork keyspace.Work) {
 	if s.SnapshotGen != 0 {
 		return
 	}
-	if !s.applications.IsDefragRunning() && m.isHeapFragmented() {
+	if !s.applications.IsDefragRunning() && m.excessHeapGapBytes() > 0 {
 		m.withWriteLock(s.applications.BeginDefrag)
 	}
 	for left := max(entryWork, minDefragWork); left > 0 && s.applications.IsDefragRunning(); {
@@ -32,10 +32,11 @@ func (m *Machine) defragment(entryWork keyspace.Work) {
 	}
 }
 
-func (m *Machine) isHeapFragmented() bool {
+// excessHeapGapBytes returns the gaps beyond those that start a pass. It returns 0 between measurements.
+func (m *Machine) excessHeapGapBytes() int64 {
 	s := stateOf(m)
 	if m.heapGapBytes == nil || s.index%entriesPerGapCheck != 0 {
-		return false
+		return 0
 	}
-	return m.heapGapBytes() > minHeapGapBytes+s.budget.Bytes()/heapGapPart
+	return max(0, m.heapGapBytes()-minHeapGapBytes-s.budget.Bytes()/heapGapPart)
 }

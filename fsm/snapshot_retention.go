@@ -188,6 +188,9 @@ func (m *Machine) boundRetention() {
 		if m.heapBytes != nil && retained > limit/headStartPart {
 			retained = min(retained, max(0, m.heapBytes()-h.overheadBytes-accounted))
 		}
+		if !h.paced { // its reader decides for how long defragmentation pauses
+			limit -= m.excessHeapGapBytes()
+		}
 		h.enforce(retained, limit, h.blocksToAwait(accounted+retained, limit-retained))
 	}
 }

@@ -54,6 +54,28 @@ func TestSnapshot_IsCanceledWhenItRetainsTooMuch(t *testing.T) {
 	}
 }
 
+// Defragmentation pauses while a snapshot runs, which a slow reader can prolong.
+func TestSnapshot_IsCanceledWhenHeapGapsTakeTheFreeMemory(t *testing.T) {
+	t.Parallel()
+	var gapBytes int64
+	a := newShop(t, fsm.Options{HeapGapBytes: func() int64 { return gapBytes }})
+	a.must(reportMemory(1<<30, ""))
+	s := a.m.Snapshot()
+	defer s.Release()
+	for _, test := range []struct {
+		gapBytes int64
+		want     session.Code
+	}{{512 << 20, ""}, {900 << 20, session.CodeOverloaded}} {
+		gapBytes = test.gapBytes
+		for range 32 {
+			a.apply()
+		}
+		if got := session.CodeOf(s.Err()); got != test.want {
+			t.Errorf("with gaps of %d MiB: got %q, want %q", gapBytes>>20, got, test.want)
+		}
+	}
+}
+
 func TestSnapshot_MayUseFreeMemoryAndIgnoresHotKeys(t *testing.T) {
 	t.Parallel()
 	w := sessionsOfUsers(heldBytes)
