@@ -64,7 +64,7 @@ type pubsubBroker struct {
 	mu          sync.Mutex
 	matching    matchBudget
 	subscribers map[*subscriber]bool
-	topics      [topicKinds]map[string]map[*subscriber]bool
+	topics      [topicKinds]map[string]*shrinkingSet[*subscriber]
 }
 
 func newPubsubBroker(s *Server, app *sharedApplicationState) *pubsubBroker {
@@ -72,7 +72,7 @@ func newPubsubBroker(s *Server, app *sharedApplicationState) *pubsubBroker {
 		account: memoryAccount{
 			budget: &s.budget, app: app,
 		}, closed: s.metrics.closedSubscribers, arrived: make(chan struct{}, 1),
-		subscribers: map[*subscriber]bool{}, topics: [topicKinds]map[string]map[*subscriber]bool{{}, {}},
+		subscribers: map[*subscriber]bool{}, topics: [topicKinds]map[string]*shrinkingSet[*subscriber]{{}, {}},
 	}
 }
 
@@ -154,7 +154,7 @@ func (b *pubsubBroker) fanOutToPatterns(m *pubsubMessage) {
 	for pattern, subscribers := range b.topics[patternTopic] {
 		matches, err := keyspace.MatchChannel(&b.matching, pattern, m.channel)
 		if err != nil {
-			for s := range subscribers {
+			for s := range subscribers.all() {
 				s.disconnect(closedOverflow)
 			}
 			delete(b.topics[patternTopic], pattern) // it must cost nothing while its connections close
@@ -165,7 +165,11 @@ func (b *pubsubBroker) fanOutToPatterns(m *pubsubMessage) {
 }
 
 func (b *pubsubBroker) fanOut(d messageDelivery) {
-	for s := range b.topics[d.kind][d.topic] {
+	subscribers := b.topics[d.kind][d.topic]
+	if subscribers == nil {
+		return
+	}
+	for s := range subscribers.all() {
 		if !s.enqueue(d) {
 			s.disconnect(closedOverflow)
 		}
@@ -200,10 +204,10 @@ func (b *pubsubBroker) addSubscriptions(s *subscriber, kind topicKind, names []s
 	defer b.mu.Unlock()
 	for _, name := range names {
 		if b.topics[kind][name] == nil {
-			b.topics[kind][name] = map[*subscriber]bool{}
+			b.topics[kind][name] = &shrinkingSet[*subscriber]{}
 		}
-		b.topics[kind][name][s] = true
-		s.topics[kind][name] = true
+		b.topics[kind][name].add(s)
+		s.topics[kind].add(name)
 		b.subscribers[s] = true
 		b.inUse.Store(true)
 	}
@@ -216,9 +220,13 @@ func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind topicKind, names 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range names {
-		delete(s.topics[kind], name)
-		delete(b.topics[kind][name], s)
-		if len(b.topics[kind][name]) == 0 {
+		s.topics[kind].remove(name)
+		subscribers := b.topics[kind][name]
+		if subscribers == nil { // fanOutToPatterns has removed the pattern
+			continue
+		}
+		subscribers.remove(s)
+		if subscribers.len() == 0 {
 			delete(b.topics[kind], name)
 		}
 	}

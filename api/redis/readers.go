@@ -20,7 +20,7 @@ type readerGroup struct {
 	due        atomic.Bool // a goroutine is about to signal the members
 
 	mu      sync.Mutex
-	members map[*waiter]struct{}
+	members shrinkingSet[*waiter]
 }
 
 // add returns the function that removes the reader.
@@ -75,16 +75,13 @@ func (s *streamReaders) wakeReadersOfKey(key blockingKey) {
 func (g *readerGroup) add(w *waiter) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.members == nil {
-		g.members = map[*waiter]struct{}{}
-	}
-	g.members[w] = struct{}{}
+	g.members.add(w)
 }
 
 func (g *readerGroup) remove(w *waiter) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	delete(g.members, w)
+	g.members.remove(w)
 }
 
 // wake takes constant time: the members, which may be thousands, are signaled on another goroutine.
@@ -98,7 +95,7 @@ func (g *readerGroup) signalMembers() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.due.Store(false)
-	for w := range g.members {
+	for w := range g.members.all() {
 		w.signal()
 	}
 }

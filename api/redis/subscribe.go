@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -86,12 +85,11 @@ func (c *conn) planSubscriptionChanges(
 	if c.subscriber == nil {
 		c.subscriber = &subscriber{
 			keyspaceEventHub: c.ensureKeyspaceEventHub(), keyspace: c.keyspace, transport: &c.transport,
-			topics: [topicKinds]map[string]bool{{}, {}},
 		}
 	}
 	seen := map[string]bool{}
 	for _, name := range names {
-		if !seen[name] && c.subscriber.topics[kind][name] == (delta < 0) {
+		if !seen[name] && c.subscriber.topics[kind].contains(name) == (delta < 0) {
 			seen[name], changed = true, append(changed, name)
 		}
 		counts = append(counts, c.subscriber.subscriptionCount()+delta*len(changed))
@@ -135,7 +133,7 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 		s.registry.adjustCounts(kind, names, -1)
 		c.removeSubscriptions(kind, names)
 		s.drain(func(d messageDelivery) {
-			if s.topics[d.kind][d.topic] {
+			if s.topics[d.kind].contains(d.topic) {
 				c.sendMessage(d)
 			}
 		})
@@ -148,7 +146,7 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 func (kind topicKind) unsubscribe(c *conn, r subscriptionBatch) {
 	names := r.args
 	if len(names) == 0 && c.subscriber != nil {
-		names = slices.Sorted(maps.Keys(c.subscriber.topics[kind]))
+		names = slices.Sorted(c.subscriber.topics[kind].all())
 	}
 	removed, counts := c.planSubscriptionChanges(kind, names, -1)
 	if len(removed) > 0 {
@@ -180,7 +178,7 @@ func (c *conn) dropSubscriptions() {
 		return
 	}
 	for kind := range topicKinds {
-		names := slices.Collect(maps.Keys(s.topics[kind]))
+		names := slices.Collect(s.topics[kind].all())
 		s.registry.adjustCounts(kind, names, -1)
 		c.removeSubscriptions(kind, names)
 	}
@@ -192,7 +190,7 @@ func (c *conn) dropSubscriptions() {
 func (c *conn) onSubscriptionsChanged() {
 	s := c.subscriber
 	c.updateClientInfo(func(i *clientInfo) {
-		i.channels, i.patterns = len(s.topics[channelTopic]), len(s.topics[patternTopic])
+		i.channels, i.patterns = s.topics[channelTopic].len(), s.topics[patternTopic].len()
 	})
 	if s.subscriptionCount() == 0 {
 		c.subscriber = nil

@@ -12,8 +12,8 @@ type subscriber struct {
 	*keyspaceEventHub
 	keyspace  contract.Keyspace
 	transport *transport
-	topics    [topicKinds]map[string]bool // belongs to the connection's goroutine
-	backlog   atomic.Int64                // bytes that it has yet to write
+	topics    [topicKinds]shrinkingSet[string] // belongs to the connection's goroutine
+	backlog   atomic.Int64                     // bytes that it has yet to write
 
 	mu           sync.Mutex
 	mailbox      []messageDelivery
@@ -21,7 +21,7 @@ type subscriber struct {
 }
 
 func (s *subscriber) subscriptionCount() int {
-	return len(s.topics[channelTopic]) + len(s.topics[patternTopic])
+	return s.topics[channelTopic].len() + s.topics[patternTopic].len()
 }
 
 func (s *subscriber) enqueue(d messageDelivery) bool {

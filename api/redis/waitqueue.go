@@ -106,10 +106,17 @@ func (q *popWaiterQueues) removeWaiter(w *popWaiter) {
 	w.finishPopAttempt()
 	for _, key := range w.keys {
 		i := slices.Index(q.queues[key], w)
-		if q.queues[key] = slices.Delete(q.queues[key], i, i+1); len(q.queues[key]) == 0 {
+		queue := slices.Delete(q.queues[key], i, i+1)
+		if len(queue) == 0 {
 			delete(q.queues, key)
-		} else if i == 0 {
-			q.queues[key][0].wakeToRetryPop()
+			continue
+		}
+		if isSparse(len(queue), cap(queue)) {
+			queue = slices.Clone(queue)
+		}
+		q.queues[key] = queue
+		if i == 0 {
+			queue[0].wakeToRetryPop()
 		}
 	}
 }
