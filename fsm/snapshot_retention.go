@@ -22,6 +22,8 @@ const (
 	// take some tens of milliseconds.
 	minBlocksPerEntry = 16
 	blockBytes        = 256 << 10 // of a typical block
+	// heapGapWeight leaves memory for the copies that defragmentation makes before it frees anything.
+	heapGapWeight = 2
 )
 
 var (
@@ -189,7 +191,7 @@ func (m *Machine) boundRetention() {
 			retained = min(retained, max(0, m.heapBytes()-h.overheadBytes-accounted))
 		}
 		if !h.paced { // its reader decides for how long defragmentation pauses
-			limit -= m.excessHeapGapBytes()
+			limit -= heapGapWeight * m.excessHeapGapBytes()
 		}
 		h.enforce(retained, limit, h.blocksToAwait(accounted+retained, limit-retained))
 	}

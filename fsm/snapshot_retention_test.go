@@ -65,7 +65,7 @@ func TestSnapshot_IsCanceledWhenHeapGapsTakeTheFreeMemory(t *testing.T) {
 	for _, test := range []struct {
 		gapBytes int64
 		want     session.Code
-	}{{512 << 20, ""}, {900 << 20, session.CodeOverloaded}} {
+	}{{400 << 20, ""}, {600 << 20, session.CodeOverloaded}} {
 		gapBytes = test.gapBytes
 		for range 32 {
 			a.apply()
