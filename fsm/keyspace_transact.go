@@ -14,7 +14,6 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	result, work := s.applications.Transact(a, c, s.awaited)
 	r.Payload = &fsmpb.Result_Transact{Transact: result}
 	s.effects.work += work
-	a.HeavyEntries.Record(s.index, work)
 	return nil
 }
 
@@ -33,17 +32,6 @@ func (s *state) authorizeApplication(c *fsmpb.Transact) (*appdb.Application, *se
 		}
 	}
 	return nil, errMissingRole()
-}
-
-// LastHeavyIndex returns the index of the latest entry in which an application did about a millisecond of work or more.
-// It returns 0 if this node has applied none since it loaded its snapshot.
-func (m *Machine) LastHeavyIndex(application string) uint64 {
-	return withReadLock(m, func(s *state) uint64 {
-		if a := s.applications.Find(application); a != nil {
-			return a.HeavyEntries.LastIndex()
-		}
-		return 0
-	})
 }
 
 // IsKeyReservationBlocked reports whether the key reservation with this ticket must still wait for an earlier one. The

@@ -167,9 +167,6 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	n, err := c.flushAndRead(p)
 	c.keyless.bytes += n
-	if n > 0 {
-		c.yieldToApply()
-	}
 	c.noteRead(n)
 	return n, err
 }
@@ -200,17 +197,6 @@ func (c *conn) pauseIfShed() {
 		c.app.rejections.Pause(c.server.ctx)
 	}
 	c.shed = false
-}
-
-// yieldToApply leaves the input unparsed while the node needs its processors for the application's earlier writes.
-func (c *conn) yieldToApply() {
-	if c.keyspace == nil || !c.keyspace.MustYield() {
-		return
-	}
-	c.endTurn()
-	ctx, cancel := context.WithTimeout(c.server.ctx, c.server.config.RequestTimeout/2)
-	defer cancel()
-	c.keyspace.Yield(ctx)
 }
 
 func deadlinePassed(deadline time.Time) bool {

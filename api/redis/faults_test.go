@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -15,8 +14,7 @@ type faults struct {
 	node         *nodetest.Server
 	opens, execs atomic.Int64
 	before       atomic.Pointer[func(context.Context) error]
-	yield        atomic.Pointer[func()] // if set, one connection must yield, and calls it
-	lagging      atomic.Bool            // events arrive only with the next Exec
+	lagging      atomic.Bool // events arrive only with the next Exec
 
 	mu       sync.Mutex
 	listener func(contract.KeyspaceEvent)
@@ -74,10 +72,6 @@ func (k faultyKeyspace) Clone() contract.Keyspace {
 	return faultyKeyspace{k.Keyspace.Clone(), k.faults}
 }
 
-func (k faultyKeyspace) MustYield() bool { return k.yield.Load() != nil }
-
-func (k faultyKeyspace) Yield(context.Context) { (*k.yield.Swap(nil))() }
-
 func (k faultyKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction) []contract.TransactionResult {
 	k.execs.Add(1)
 	if err := k.check(ctx); err != nil {
@@ -107,18 +101,4 @@ func (k faultyKeyspace) Listen(listener func(contract.KeyspaceEvent)) func() {
 			listener(e)
 		}
 	})
-}
-
-// Commands that need no keyspace take processor time, too.
-func TestYield_PrecedesEveryCommand(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	w := h.open()
-	w.play("+PONG", "PING")
-	var yielded atomic.Bool
-	h.yield.Store(new(func() { yielded.Store(true) }))
-	w.play("+PONG", "PING")
-	if !yielded.Load() {
-		t.Error("PING was answered without yielding")
-	}
 }

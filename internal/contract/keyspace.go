@@ -28,11 +28,6 @@ type Keyspace interface {
 	// Watch starts watching keys. It writes to the log. Errors are those of TransactionResult.Err.
 	Watch(ctx context.Context, db int, keys []string) ([]WatchedKey, error)
 
-	// MustYield reports whether this node is behind in applying the log, and the application's writes are a cause. The
-	// caller should then start no work for the application. Yield waits until that is over, or until ctx is done.
-	MustYield() bool
-	Yield(ctx context.Context)
-
 	// Listen calls f for each event of the application that this node applies, in log order, until stop returns. f runs
 	// with the state machine locked: it must not block or call the service.
 	Listen(f func(KeyspaceEvent)) (stop func())

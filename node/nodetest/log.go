@@ -32,7 +32,6 @@ type Log struct {
 	delayMS   atomic.Int64 // added to the time of each entry
 	commitNS  atomic.Int64 // see SetCommitTime
 	applied   atomic.Uint64
-	backlog   atomic.Uint64 // see SetBacklog
 	losses    atomic.Int64  // how often the log has lost entries
 	remaining atomic.Int64  // commands that still succeed
 	blocked   atomic.Int64  // commands that wait for release
@@ -205,17 +204,8 @@ func (l *Log) Staleness() (time.Duration, bool) { return l.age, true }
 // AppliedIndex implements wiring.Log.
 func (l *Log) AppliedIndex() uint64 { return l.applied.Load() }
 
-// CommitIndex implements wiring.Log.
-func (l *Log) CommitIndex() uint64 { return l.AppliedIndex() + l.backlog.Load() }
-
-// SetBacklog makes the log claim that so many committed entries await apply, until WaitApplied is called.
-func (l *Log) SetBacklog(entries uint64) { l.backlog.Store(entries) }
-
 // WaitApplied implements wiring.Log.
-func (l *Log) WaitApplied(context.Context, uint64) error {
-	l.backlog.Store(0)
-	return nil
-}
+func (l *Log) WaitApplied(context.Context, uint64) error { return nil }
 
 // NowMS implements wiring.Log.
 func (l *Log) NowMS() int64 { return l.nowMS.Load() }

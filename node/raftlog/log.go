@@ -183,9 +183,6 @@ func (l *Log) Backlog() (batches, commands int) { return l.outbox.Backlog() }
 // node started.
 func (l *Log) Staleness() (time.Duration, bool) { return l.staleness.age() }
 
-// CommitIndex returns the index of the last entry that this node knows to be committed.
-func (l *Log) CommitIndex() uint64 { return l.cluster.CommitIndex() }
-
 // AppliedIndex returns the index of the last entry that this node has applied.
 func (l *Log) AppliedIndex() uint64 { return l.cluster.AppliedIndex() }
 

@@ -252,9 +252,6 @@ func (l *Log) Staleness() (time.Duration, bool) {
 	return max(0, l.config.Monotonic()-time.Duration(fresh)), fresh >= 0
 }
 
-// CommitIndex returns AppliedIndex: a server reads no entries ahead of those that it is applying.
-func (l *Log) CommitIndex() uint64 { return l.AppliedIndex() }
-
 // AppliedIndex returns the index of the last entry that this server has applied.
 func (l *Log) AppliedIndex() uint64 { return l.applied.load() }
 

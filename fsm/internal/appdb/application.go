@@ -67,8 +67,6 @@ func DecodeSettings(name string, m *fsmpb.StoredApplication) (*Settings, *sessio
 
 // Application is one application's databases, and the counts of its sessions.
 type Application struct {
-	HeavyEntries HeavyEntries
-
 	settings       *Settings
 	anonymousOwner string
 

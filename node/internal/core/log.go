@@ -32,8 +32,6 @@ type Log interface {
 	// startup.
 	Staleness() (age time.Duration, known bool)
 
-	// CommitIndex returns the index of the last entry that this server knows to be committed. It does not block.
-	CommitIndex() uint64
 	// AppliedIndex returns the index of the last applied entry. WaitApplied waits until an index is applied.
 	AppliedIndex() uint64
 	WaitApplied(ctx context.Context, index uint64) error
