@@ -233,6 +233,7 @@ func TestFatal_LeaderDiskFailure(t *testing.T) {
 		n.reopen()
 		n.start()
 	}
+	waitReady(t, nodes...) // otherwise a member's record could be the first write to fail
 	write(t, 1, nodes...)
 	leader := leaderOf(t, nodes...)
 	disks[leader].fail()
