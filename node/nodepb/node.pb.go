@@ -77,15 +77,16 @@ func (SubmitResponse_Outcome) EnumDescriptor() ([]byte, []int) {
 
 // SubmitRequest forwards a batch from its origin node to the leader of an epoch.
 type SubmitRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // the leader's established epoch; a leader of another epoch rejects the batch
-	Incarnation   uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                          // of the origin node
-	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`                                    // sequence number of the batch at its origin
-	OldestPending uint64                 `protobuf:"varint,4,opt,name=oldest_pending,json=oldestPending,proto3" json:"oldest_pending,omitempty"` // the origin's lowest unfinished sequence number; the leader may prune lower ones
-	Commands      uint32                 `protobuf:"varint,5,opt,name=commands,proto3" json:"commands,omitempty"`                                // number of commands in the batch
-	Batch         []byte                 `protobuf:"bytes,6,opt,name=batch,proto3" json:"batch,omitempty"`                                       // an encoded fsm Batch, copied into the log entry unchanged
-	Group         string                 `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                                       // the group of flows whose share of the leader's queue the batch uses
-	WorkNs        int64                  `protobuf:"varint,8,opt,name=work_ns,json=workNs,proto3" json:"work_ns,omitempty"`                      // the declared work of its commands
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Epoch       uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`             // the leader's established epoch; a leader of another epoch rejects the batch
+	Incarnation uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of the origin node
+	Number      uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`           // sequence number of the batch at its origin
+	// The lower sequence numbers whose outcome the origin still awaits. The leader may forget all other lower ones.
+	Pending       []uint64 `protobuf:"varint,4,rep,packed,name=pending,proto3" json:"pending,omitempty"`
+	Commands      uint32   `protobuf:"varint,5,opt,name=commands,proto3" json:"commands,omitempty"`           // number of commands in the batch
+	Batch         []byte   `protobuf:"bytes,6,opt,name=batch,proto3" json:"batch,omitempty"`                  // an encoded fsm Batch, copied into the log entry unchanged
+	Group         string   `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                  // the group of flows whose share of the leader's queue the batch uses
+	WorkNs        int64    `protobuf:"varint,8,opt,name=work_ns,json=workNs,proto3" json:"work_ns,omitempty"` // the declared work of its commands
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -141,11 +142,11 @@ func (x *SubmitRequest) GetNumber() uint64 {
 	return 0
 }
 
-func (x *SubmitRequest) GetOldestPending() uint64 {
+func (x *SubmitRequest) GetPending() []uint64 {
 	if x != nil {
-		return x.OldestPending
+		return x.Pending
 	}
-	return 0
+	return nil
 }
 
 func (x *SubmitRequest) GetCommands() uint32 {
@@ -344,6 +345,51 @@ func (x *ReadIndexResponse) GetTimeMs() int64 {
 	return 0
 }
 
+// WaitAppliedRequest is sent by the leader for flow control. Its empty response follows once the entry is applied.
+type WaitAppliedRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaitAppliedRequest) Reset() {
+	*x = WaitAppliedRequest{}
+	mi := &file_nodepb_node_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaitAppliedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaitAppliedRequest) ProtoMessage() {}
+
+func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_nodepb_node_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
+func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
+	return file_nodepb_node_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *WaitAppliedRequest) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
 // Heartbeat is sent by the leader to every node about every 100 ms.
 type Heartbeat struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -364,7 +410,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_nodepb_node_proto_msgTypes[4]
+	mi := &file_nodepb_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -376,7 +422,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[4]
+	mi := &file_nodepb_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -389,7 +435,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{4}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Heartbeat) GetEpoch() uint64 {
@@ -466,7 +512,7 @@ type FullDisks struct {
 
 func (x *FullDisks) Reset() {
 	*x = FullDisks{}
-	mi := &file_nodepb_node_proto_msgTypes[5]
+	mi := &file_nodepb_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -478,7 +524,7 @@ func (x *FullDisks) String() string {
 func (*FullDisks) ProtoMessage() {}
 
 func (x *FullDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[5]
+	mi := &file_nodepb_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -491,7 +537,7 @@ func (x *FullDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FullDisks.ProtoReflect.Descriptor instead.
 func (*FullDisks) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{5}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FullDisks) GetNames() []string {
@@ -517,7 +563,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_nodepb_node_proto_msgTypes[6]
+	mi := &file_nodepb_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -529,7 +575,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[6]
+	mi := &file_nodepb_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -542,7 +588,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{6}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HeartbeatResponse) GetTerm() uint64 {
@@ -611,7 +657,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_nodepb_node_proto_msgTypes[7]
+	mi := &file_nodepb_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +669,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[7]
+	mi := &file_nodepb_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +682,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{7}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeersResponse) GetPeers() []*PeersResponse_Peer {
@@ -655,7 +701,7 @@ type TimeRequest struct {
 
 func (x *TimeRequest) Reset() {
 	*x = TimeRequest{}
-	mi := &file_nodepb_node_proto_msgTypes[8]
+	mi := &file_nodepb_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +713,7 @@ func (x *TimeRequest) String() string {
 func (*TimeRequest) ProtoMessage() {}
 
 func (x *TimeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[8]
+	mi := &file_nodepb_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +726,7 @@ func (x *TimeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeRequest.ProtoReflect.Descriptor instead.
 func (*TimeRequest) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{8}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{9}
 }
 
 type TimeResponse struct {
@@ -695,7 +741,7 @@ type TimeResponse struct {
 
 func (x *TimeResponse) Reset() {
 	*x = TimeResponse{}
-	mi := &file_nodepb_node_proto_msgTypes[9]
+	mi := &file_nodepb_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +753,7 @@ func (x *TimeResponse) String() string {
 func (*TimeResponse) ProtoMessage() {}
 
 func (x *TimeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[9]
+	mi := &file_nodepb_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +766,7 @@ func (x *TimeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeResponse.ProtoReflect.Descriptor instead.
 func (*TimeResponse) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{9}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TimeResponse) GetHasLeaderTime() bool {
@@ -765,7 +811,7 @@ type PeersResponse_Peer struct {
 
 func (x *PeersResponse_Peer) Reset() {
 	*x = PeersResponse_Peer{}
-	mi := &file_nodepb_node_proto_msgTypes[10]
+	mi := &file_nodepb_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +823,7 @@ func (x *PeersResponse_Peer) String() string {
 func (*PeersResponse_Peer) ProtoMessage() {}
 
 func (x *PeersResponse_Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_nodepb_node_proto_msgTypes[10]
+	mi := &file_nodepb_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +836,7 @@ func (x *PeersResponse_Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse_Peer.ProtoReflect.Descriptor instead.
 func (*PeersResponse_Peer) Descriptor() ([]byte, []int) {
-	return file_nodepb_node_proto_rawDescGZIP(), []int{7, 0}
+	return file_nodepb_node_proto_rawDescGZIP(), []int{8, 0}
 }
 
 func (x *PeersResponse_Peer) GetId() string {
@@ -839,12 +885,12 @@ var File_nodepb_node_proto protoreflect.FileDescriptor
 
 const file_nodepb_node_proto_rawDesc = "" +
 	"\n" +
-	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\xe7\x01\n" +
+	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\xda\x01\n" +
 	"\rSubmitRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\x12%\n" +
-	"\x0eoldest_pending\x18\x04 \x01(\x04R\roldestPending\x12\x1a\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x18\n" +
+	"\apending\x18\x04 \x03(\x04R\apending\x12\x1a\n" +
 	"\bcommands\x18\x05 \x01(\rR\bcommands\x12\x14\n" +
 	"\x05batch\x18\x06 \x01(\fR\x05batch\x12\x14\n" +
 	"\x05group\x18\a \x01(\tR\x05group\x12\x17\n" +
@@ -863,7 +909,9 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
-	"\atime_ms\x18\x03 \x01(\x12R\x06timeMs\"\xde\x02\n" +
+	"\atime_ms\x18\x03 \x01(\x12R\x06timeMs\"*\n" +
+	"\x12WaitAppliedRequest\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xde\x02\n" +
 	"\tHeartbeat\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\x12\x1c\n" +
@@ -920,25 +968,26 @@ func file_nodepb_node_proto_rawDescGZIP() []byte {
 }
 
 var file_nodepb_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_nodepb_node_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_nodepb_node_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_nodepb_node_proto_goTypes = []any{
 	(SubmitResponse_Outcome)(0), // 0: hydrastore.node.v1.SubmitResponse.Outcome
 	(*SubmitRequest)(nil),       // 1: hydrastore.node.v1.SubmitRequest
 	(*SubmitResponse)(nil),      // 2: hydrastore.node.v1.SubmitResponse
 	(*ReadIndexRequest)(nil),    // 3: hydrastore.node.v1.ReadIndexRequest
 	(*ReadIndexResponse)(nil),   // 4: hydrastore.node.v1.ReadIndexResponse
-	(*Heartbeat)(nil),           // 5: hydrastore.node.v1.Heartbeat
-	(*FullDisks)(nil),           // 6: hydrastore.node.v1.FullDisks
-	(*HeartbeatResponse)(nil),   // 7: hydrastore.node.v1.HeartbeatResponse
-	(*PeersResponse)(nil),       // 8: hydrastore.node.v1.PeersResponse
-	(*TimeRequest)(nil),         // 9: hydrastore.node.v1.TimeRequest
-	(*TimeResponse)(nil),        // 10: hydrastore.node.v1.TimeResponse
-	(*PeersResponse_Peer)(nil),  // 11: hydrastore.node.v1.PeersResponse.Peer
+	(*WaitAppliedRequest)(nil),  // 5: hydrastore.node.v1.WaitAppliedRequest
+	(*Heartbeat)(nil),           // 6: hydrastore.node.v1.Heartbeat
+	(*FullDisks)(nil),           // 7: hydrastore.node.v1.FullDisks
+	(*HeartbeatResponse)(nil),   // 8: hydrastore.node.v1.HeartbeatResponse
+	(*PeersResponse)(nil),       // 9: hydrastore.node.v1.PeersResponse
+	(*TimeRequest)(nil),         // 10: hydrastore.node.v1.TimeRequest
+	(*TimeResponse)(nil),        // 11: hydrastore.node.v1.TimeResponse
+	(*PeersResponse_Peer)(nil),  // 12: hydrastore.node.v1.PeersResponse.Peer
 }
 var file_nodepb_node_proto_depIdxs = []int32{
 	0,  // 0: hydrastore.node.v1.SubmitResponse.outcome:type_name -> hydrastore.node.v1.SubmitResponse.Outcome
-	6,  // 1: hydrastore.node.v1.Heartbeat.full_disks:type_name -> hydrastore.node.v1.FullDisks
-	11, // 2: hydrastore.node.v1.PeersResponse.peers:type_name -> hydrastore.node.v1.PeersResponse.Peer
+	7,  // 1: hydrastore.node.v1.Heartbeat.full_disks:type_name -> hydrastore.node.v1.FullDisks
+	12, // 2: hydrastore.node.v1.PeersResponse.peers:type_name -> hydrastore.node.v1.PeersResponse.Peer
 	3,  // [3:3] is the sub-list for method output_type
 	3,  // [3:3] is the sub-list for method input_type
 	3,  // [3:3] is the sub-list for extension type_name
@@ -951,16 +1000,16 @@ func file_nodepb_node_proto_init() {
 	if File_nodepb_node_proto != nil {
 		return
 	}
-	file_nodepb_node_proto_msgTypes[4].OneofWrappers = []any{}
-	file_nodepb_node_proto_msgTypes[6].OneofWrappers = []any{}
-	file_nodepb_node_proto_msgTypes[10].OneofWrappers = []any{}
+	file_nodepb_node_proto_msgTypes[5].OneofWrappers = []any{}
+	file_nodepb_node_proto_msgTypes[7].OneofWrappers = []any{}
+	file_nodepb_node_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_nodepb_node_proto_rawDesc), len(file_nodepb_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

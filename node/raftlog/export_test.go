@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"context"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -55,8 +56,9 @@ var (
 	FinishSubmissions = finishSubmissions
 )
 
-// Open, Close, Rest, Submit, Take and Applied expose its methods.
-func (in *leaderInbox) Rest(group string, d time.Duration) { in.rest(group, d) }
+// Open, Close, Hold, Ready, Submit, Take and Applied expose its methods.
+func (in *leaderInbox) Hold(group string) (release func()) { return in.hold(group) }
+func (in *leaderInbox) Ready() <-chan struct{}             { return in.ready }
 func (in *leaderInbox) Open(epoch uint64)                  { in.openEpoch(epoch) }
 func (in *leaderInbox) Close()                             { in.closeEpoch() }
 func (in *leaderInbox) Submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
@@ -67,6 +69,9 @@ func (in *leaderInbox) Applied(epoch uint64, from string, incarnation, number, i
 	in.onBatchApplied(epoch, from, incarnation, number, index, results)
 }
 
+// Records returns the number of an origin's deduplication records.
+func (in *leaderInbox) Records(origin string) int { return len(in.origins[origin].items) }
+
 // Outcome returns a submission's outcome, or false while it is pending.
 func (s *batchSubmission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 	select {
@@ -76,6 +81,16 @@ func (s *batchSubmission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 		return 0, false
 	}
 }
+
+// FlowController exposes the flow control of expensive writes.
+type FlowController = flowController
+
+// NewFlowController exposes newFlowController.
+var NewFlowController = newFlowController
+
+// Charge and Wait expose its methods.
+func (f *flowController) Charge(ctx context.Context, items []*batchSubmission) { f.charge(ctx, items) }
+func (f *flowController) Wait()                                                { f.wait() }
 
 // Tracker exposes the tracking of this node's batches.
 type Tracker = batchAttemptTracker
@@ -100,13 +115,13 @@ func (t *batchAttemptTracker) Begin(
 	return a.number, func() batchAttemptOutcome { <-a.pending.Done(); return a.outcome }
 }
 
-// Applied, Established, Restored and Oldest expose its methods.
+// Applied, Established, Restored and PendingBefore expose its methods.
 func (t *batchAttemptTracker) Applied(number, index uint64, results []*fsmpb.Result) {
 	t.onBatchApplied(number, index, results)
 }
-func (t *batchAttemptTracker) Established(epoch uint64) { t.onNewEpoch(epoch) }
-func (t *batchAttemptTracker) Restored()                { t.onRestore() }
-func (t *batchAttemptTracker) Oldest() uint64           { return t.oldestPendingBatchNumber() }
+func (t *batchAttemptTracker) Established(epoch uint64)             { t.onNewEpoch(epoch) }
+func (t *batchAttemptTracker) Restored()                            { t.onRestore() }
+func (t *batchAttemptTracker) PendingBefore(number uint64) []uint64 { return t.pendingBefore(number) }
 
 // Pacer exposes the pacing of removals.
 type Pacer = removalPacer

@@ -105,7 +105,7 @@ const (
 func (f *batchForwarder) submit(
 	lead cluster.Leadership, a *batchSubmitAttempt, request *nodepb.SubmitRequest,
 ) batchSubmitStatus {
-	request.OldestPending = f.tracker.oldestPendingBatchNumber()
+	request.Pending = f.tracker.pendingBefore(a.number)
 	if lead.Self {
 		return f.submitLocal(a, request)
 	}

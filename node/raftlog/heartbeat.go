@@ -82,7 +82,7 @@ func (h *heartbeatSender) broadcast(ctx context.Context, epoch uint64, sending *
 		return
 	}
 	members := h.log.cluster.Members()
-	alive, tolerated := 1+h.log.peers.countAlive(h.log.config.Clock.Monotonic()), failuresTolerated(members)
+	alive, tolerated := 1+len(h.log.peers.alive(h.log.config.Clock.Monotonic())), failuresTolerated(members)
 	h.log.liveness.update(alive, tolerated)
 	fullDisks := h.log.fullDisks(members)
 	h.log.recordFullDisks(fullDisks)

@@ -1,6 +1,8 @@
 package raftlog
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -48,8 +50,27 @@ func (s *batchSubmission) isRejected() bool {
 // originDedupState is the leader's record of one node's batches in the current Raft term, for deduplicating retries.
 type originDedupState struct {
 	incarnation uint64
-	oldest      uint64 // lower numbers are finished at the origin
-	items       map[uint64]*batchSubmission
+	highest     uint64 // of the numbers received
+	// The batches up to highest that the origin has not finished, by number; nil = not received yet.
+	items map[uint64]*batchSubmission
+}
+
+// update learns from a request which batches its origin has finished. Requests may arrive in any order, so a finished
+// batch never becomes pending again.
+func (s *originDedupState) update(r *nodepb.SubmitRequest) {
+	maps.DeleteFunc(s.items, func(number uint64, _ *batchSubmission) bool {
+		return number < r.Number && !slices.Contains(r.Pending, number)
+	})
+	if r.Number <= s.highest {
+		return
+	}
+	for _, number := range r.Pending {
+		if number > s.highest {
+			s.items[number] = nil
+		}
+	}
+	s.items[r.Number] = nil
+	s.highest = r.Number
 }
 
 // leaderInbox receives all nodes' batches on the leader, including its own. It serves one Raft term (epoch) at a time.
@@ -60,13 +81,13 @@ type leaderInbox struct {
 	closed  bool
 	queue   fairqueue.Queue[string, *batchSubmission] // by group of flows
 	origins map[string]*originDedupState
-	resting map[string]bool // groups whose batches are held back; see rest
-	ready   chan struct{}   // capacity 1: signals new batches
+	holds   map[string]int // by group; no zero values. See hold
+	ready   chan struct{}  // capacity 1: signals new batches
 }
 
 func newLeaderInbox(l Limits) *leaderInbox {
 	return &leaderInbox{
-		limits: l, closed: true, origins: map[string]*originDedupState{}, resting: map[string]bool{},
+		limits: l, closed: true, origins: map[string]*originDedupState{}, holds: map[string]int{},
 		ready: make(chan struct{}, 1),
 	}
 }
@@ -120,16 +141,13 @@ func (in *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmis
 	if o.incarnation > r.Incarnation {
 		return rejectSubmission(fresh) // sent before the submitting node restarted; no caller is waiting
 	}
-	if known := o.items[r.Number]; known != nil && !known.isRejected() {
-		return known
-	}
-	o.pruneBelow(r.OldestPending)
-	if r.Number < o.oldest {
+	o.update(r)
+	known, pending := o.items[r.Number]
+	if !pending {
 		return rejectSubmission(fresh) // a late duplicate of a finished request
 	}
-	// The oldest batch is exempt from the limit, because no record can be pruned until it has finished.
-	if r.Number > o.oldest && len(o.items) >= in.limits.InboxBatches {
-		return rejectSubmission(fresh)
+	if known != nil && !known.isRejected() {
+		return known
 	}
 	o.items[r.Number] = fresh
 	in.queue.Push([]string{r.Group}, fresh.load.Cost(), fresh)
@@ -144,34 +162,25 @@ func (in *leaderInbox) signalReady() {
 	}
 }
 
-// rest holds back the batches of a group for d.
-func (in *leaderInbox) rest(group string, d time.Duration) {
+// hold holds back the batches of a group until release is called, which must happen once. Holds may overlap.
+func (in *leaderInbox) hold(group string) (release func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.resting[group] = true
-	time.AfterFunc(d, func() {
+	in.holds[group]++
+	return func() {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		delete(in.resting, group)
-		in.signalReady()
-	})
+		in.holds[group]--
+		if in.holds[group] == 0 {
+			delete(in.holds, group)
+			in.signalReady()
+		}
+	}
 }
 
 func rejectSubmission(i *batchSubmission) *batchSubmission {
 	i.complete(nodepb.SubmitResponse_OUTCOME_REJECTED, 0, nil)
 	return i
-}
-
-func (s *originDedupState) pruneBelow(oldestBatchNumber uint64) {
-	if oldestBatchNumber <= s.oldest {
-		return
-	}
-	s.oldest = oldestBatchNumber
-	for number := range s.items {
-		if number < oldestBatchNumber {
-			delete(s.items, number)
-		}
-	}
 }
 
 // receivedBatchesOfEpoch reports whether this inbox received the batches of the Raft term epoch, that is, whether this
@@ -188,7 +197,7 @@ func (in *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	var load batching.Load
-	mayEnter := func(group string) bool { return !in.resting[group] }
+	mayEnter := func(group string) bool { return in.holds[group] == 0 }
 	for next := in.queue.NextInGroup(mayEnter); next != nil; next = in.queue.NextInGroup(mayEnter) {
 		load = load.Add(next.Value.load)
 		if len(items) > 0 && !in.limits.FitsBatch(load) {

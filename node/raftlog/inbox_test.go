@@ -2,8 +2,9 @@ package raftlog_test
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
@@ -32,15 +33,13 @@ func limits() raftlog.Limits {
 	}
 }
 
+// request returns a batch whose origin still awaits all its batches from number oldest on.
 func request(epoch, incarnation, number, oldest uint64) *nodepb.SubmitRequest {
-	return &nodepb.SubmitRequest{
-		Epoch:         epoch,
-		Incarnation:   incarnation,
-		Number:        number,
-		OldestPending: oldest,
-		Commands:      1,
-		Batch:         []byte{1},
+	r := &nodepb.SubmitRequest{Epoch: epoch, Incarnation: incarnation, Number: number, Commands: 1, Batch: []byte{1}}
+	for n := oldest; n < number; n++ {
+		r.Pending = append(r.Pending, n)
 	}
+	return r
 }
 
 func TestInbox_DeduplicatesByNumber(t *testing.T) {
@@ -84,24 +83,54 @@ func TestInbox_Rejections(t *testing.T) {
 	}
 }
 
-// The request of batch 1 is lost, and later batches of its node fill the deduplication records before it is retried.
-func TestInbox_AcceptsOldestBatchAtRecordLimit(t *testing.T) {
+// Batch 1 is held back, or its request is lost, while its node finishes many later batches.
+func TestInbox_OldBatchBlocksNoLaterOnes(t *testing.T) {
 	t.Parallel()
 	b := raftlog.NewInbox(limits())
 	b.Open(5)
-	isAccepted := func(number, oldest uint64) bool {
-		b.Submit("a", request(5, 1, number, oldest))
-		return len(b.Take()) == 1
+	for number := uint64(2); number < 10_000; number++ {
+		r := request(5, 1, number, number)
+		r.Pending = []uint64{1}
+		b.Submit("a", r)
+		if len(b.Take()) != 1 {
+			t.Fatalf("batch %d was not accepted", number)
+		}
 	}
-	next := uint64(2)
-	for next < 10_000 && isAccepted(next, 1) {
-		next++
+	if got := b.Records("a"); got != 2 {
+		t.Errorf("kept %d records, want those of the first and the last batch", got)
 	}
-	if records := int(next - 2); records != limits().InboxBatches {
-		t.Errorf("kept %d records, want %d", records, limits().InboxBatches)
+	b.Submit("a", request(5, 1, 1, 1))
+	if len(b.Take()) != 1 {
+		t.Error("the old batch was not accepted")
 	}
-	if !isAccepted(1, 1) || !isAccepted(next+1, next+1) {
-		t.Error("the node cannot write any more")
+}
+
+// An origin starts and finishes batches at random. The network delays and duplicates its requests.
+func TestInbox_AcceptsEachBatchOnceInAnyOrder(t *testing.T) {
+	t.Parallel()
+	seed := rand.Uint64()
+	random := rand.New(rand.NewPCG(seed, 0))
+	b := raftlog.NewInbox(limits())
+	b.Open(5)
+	var (
+		sent     []*nodepb.SubmitRequest
+		pending  []uint64
+		accepted = map[uint64]bool{}
+	)
+	for number := uint64(1); number < 2_000; number++ {
+		r := request(5, 1, number, number)
+		r.Pending = slices.Clone(pending)
+		sent = append(sent, r)
+		pending = append(pending, number)
+		for range 3 {
+			late := sent[max(0, len(sent)-1-random.IntN(20))]
+			b.Submit("a", late)
+			if got, want := len(b.Take()) == 1, !accepted[late.Number]; got != want {
+				t.Fatalf("seed %d: batch %d accepted: %v, want %v", seed, late.Number, got, want)
+			}
+			accepted[late.Number] = true
+		}
+		pending = slices.DeleteFunc(pending, func(n uint64) bool { return accepted[n] && random.IntN(2) == 0 })
 	}
 }
 
@@ -216,22 +245,20 @@ func TestInbox_TakeRespectsEntryLimits(t *testing.T) {
 	}
 }
 
-func TestInbox_RestingGroupWaits(t *testing.T) {
+func TestInbox_HeldGroupWaitsForAllHolds(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := raftlog.NewInbox(limits())
-		b.Open(5)
-		heavy := request(5, 1, 1, 1)
-		heavy.Group = "heavy"
-		b.Rest("heavy", time.Second)
-		rested, other := b.Submit("a", heavy), b.Submit("b", request(5, 1, 1, 1))
-		if entry := b.Take(); len(entry) != 1 || entry[0] != other {
-			t.Errorf("the entry has %d batches, want only the other group's", len(entry))
-		}
-		time.Sleep(time.Second)
-		synctest.Wait()
-		if entry := b.Take(); len(entry) != 1 || entry[0] != rested {
-			t.Errorf("after the rest, the entry has %d batches, want the group's", len(entry))
-		}
-	})
+	b := raftlog.NewInbox(limits())
+	b.Open(5)
+	heavy := request(5, 1, 1, 1)
+	heavy.Group = "heavy"
+	releaseFirst, releaseSecond := b.Hold("heavy"), b.Hold("heavy")
+	held, other := b.Submit("a", heavy), b.Submit("b", request(5, 1, 1, 1))
+	releaseFirst()
+	if entry := b.Take(); len(entry) != 1 || entry[0] != other {
+		t.Errorf("the entry has %d batches, want only the other group's", len(entry))
+	}
+	releaseSecond()
+	if entry := b.Take(); len(entry) != 1 || entry[0] != held {
+		t.Errorf("after the holds, the entry has %d batches, want the group's", len(entry))
+	}
 }

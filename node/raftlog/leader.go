@@ -108,6 +108,8 @@ func (l *leader) commitInitialLeaderTime(ctx context.Context, epoch uint64) bool
 // proposed once the first is committed, so its replication overlaps with the first one's apply. Proposing it earlier
 // would gain nothing, because Raft sends a follower one message at a time. At most two entries are unapplied.
 func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
+	flow := newFlowController(l.log.inbox, l.log.config.RequestTimeout, l.log.awaitFollowers)
+	defer flow.wait()
 	var previous <-chan struct{}
 	for ctx.Err() == nil {
 		items := l.log.inbox.takeBatchesForNextEntry()
@@ -120,6 +122,7 @@ func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 		default:
 		}
 		finished := l.proposeEntry(epoch, items)
+		flow.charge(ctx, items)
 		if previous != nil {
 			awaitEither(ctx, previous, nil)
 		}
@@ -159,7 +162,8 @@ const maxRest = 250 * time.Millisecond
 func (l *leader) restAfterLongEntry(ctx context.Context, group string, finished <-chan struct{}) {
 	started := time.Now()
 	awaitEither(ctx, finished, nil)
-	l.log.inbox.rest(group, min(time.Since(started), maxRest))
+	release := l.log.inbox.hold(group)
+	time.AfterFunc(min(time.Since(started), maxRest), release)
 }
 
 // proposeEntry proposes one entry. Once its outcome is known, it completes the batches and closes the channel.

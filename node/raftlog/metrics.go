@@ -20,6 +20,8 @@ type metrics struct {
 	ticks         prometheus.Counter
 	removals      prometheus.Counter
 	clockSpread   prometheus.Gauge
+
+	flowControlSeconds prometheus.Counter
 }
 
 func newMetrics() *metrics {
@@ -33,6 +35,8 @@ func newMetrics() *metrics {
 	m.ticks = m.Counter("ticks_total", "Log entries that this node wrote to carry time, without a command.")
 	m.removals = m.Counter("removals_total", "Log entries written only to remove expired sessions, at the leader.")
 	m.clockSpread = m.Gauge("clock_skew_seconds", "Difference between the voters' wall clocks as the leader last saw it.")
+	m.flowControlSeconds = m.Counter("flow_control_seconds_total",
+		"Time for which this node, as leader, held back expensive writes until the followers had applied earlier ones.")
 	return m
 }
 

@@ -52,16 +52,16 @@ func (p *peerTracker) report(now time.Duration) *nodepb.PeersResponse {
 	return reply
 }
 
-// countAlive counts the nodes that have replied recently.
-func (p *peerTracker) countAlive(now time.Duration) (n int) {
+// alive returns the ids of the nodes that have replied recently.
+func (p *peerTracker) alive(now time.Duration) (ids []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, known := range p.last {
+	for id, known := range p.last {
 		if now-known.at < livenessWindow {
-			n++
+			ids = append(ids, id)
 		}
 	}
-	return n
+	return ids
 }
 
 // retain drops the nodes for which member returns false.

@@ -12,11 +12,12 @@ import (
 
 // The RPC methods between nodes.
 const (
-	methodSubmit    = "node.submit"
-	methodReadIndex = "node.read_index"
-	methodHeartbeat = "node.heartbeat"
-	methodTime      = "node.time"
-	methodPeers     = "node.peers"
+	methodSubmit      = "node.submit"
+	methodReadIndex   = "node.read_index"
+	methodHeartbeat   = "node.heartbeat"
+	methodTime        = "node.time"
+	methodPeers       = "node.peers"
+	methodWaitApplied = "node.wait_applied"
 )
 
 // codeNotLeading is the link error code of a node that is not the leader.
@@ -25,6 +26,7 @@ const codeNotLeading = "not_leading"
 func (l *Log) registerHandlers() {
 	l.cluster.RegisterRPCHandler(methodSubmit, l.handleSubmit)
 	l.cluster.RegisterRPCHandler(methodReadIndex, l.handleReadIndex)
+	l.cluster.RegisterRPCHandler(methodWaitApplied, l.handleWaitApplied)
 	l.cluster.RegisterRPCHandler(methodHeartbeat,
 		func(_ context.Context, _ cluster.Identity, payload []byte) ([]byte, error) {
 			var heartbeat nodepb.Heartbeat

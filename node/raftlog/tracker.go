@@ -102,16 +102,16 @@ func (t *batchAttemptTracker) fail(a *batchSubmitAttempt, err error) {
 	}
 }
 
-// oldestPendingBatchNumber returns the lowest sequence number of this node's pending batches. The leader may drop its
-// deduplication records below it.
-func (t *batchAttemptTracker) oldestPendingBatchNumber() uint64 {
+// pendingBefore returns the sequence numbers of this node's pending batches that are lower than number, in any order.
+func (t *batchAttemptTracker) pendingBefore(number uint64) (pending []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	oldest := t.lastNumber + 1
-	for number := range t.waiting {
-		oldest = min(oldest, number)
+	for n := range t.waiting {
+		if n < number {
+			pending = append(pending, n)
+		}
 	}
-	return oldest
+	return pending
 }
 
 // onBatchApplied is called by the state machine for each applied batch that this node submitted since it last started.

@@ -1,6 +1,7 @@
 package raftlog_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -91,7 +92,7 @@ func TestTracker_OutcomeUnknownAfterSnapshot(t *testing.T) {
 	}
 }
 
-func TestTracker_Oldest(t *testing.T) {
+func TestTracker_PendingBefore(t *testing.T) {
 	t.Parallel()
 	tr := raftlog.NewTracker()
 	var numbers []uint64
@@ -101,7 +102,7 @@ func TestTracker_Oldest(t *testing.T) {
 		numbers = append(numbers, number)
 	}
 	tr.Applied(numbers[0], 5, []*fsmpb.Result{{}})
-	if got := tr.Oldest(); got != numbers[1] {
-		t.Errorf("oldest %d, want %d", got, numbers[1])
+	if got, want := tr.PendingBefore(numbers[2]), numbers[1:2]; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
