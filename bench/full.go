@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -66,7 +65,8 @@ func (o options) measureFull(ctx context.Context, l *testbed, r *report, progres
 		{"logins until OOM", c.fill, false},
 		{"backup", c.backUp, true},
 		{"all values change size; snapshot", c.resize, true},
-		{"restart", c.restart, true},
+		{"restart of a follower", c.restartWithLeader(0), true},
+		{"restart of the leader", c.restartWithLeader(2), true},
 		{"rejoin by snapshot", c.rejoin, true},
 		{"restore of the backup", c.restore, false},
 	} {
@@ -143,13 +143,8 @@ func (c *fullCluster) fill(ctx context.Context) error {
 	return err
 }
 
-// operator returns a client for the operator socket of the nth node.
-func (c *fullCluster) operator(nth int) (*client.Client, error) {
-	return client.New(client.Config{Socket: filepath.Join(c.all.servers[nth].command.Dir, "operator.sock")})
-}
-
 func (c *fullCluster) backUp(ctx context.Context) error {
-	operator, err := c.operator(1)
+	operator, err := c.all.operator(1)
 	if err != nil {
 		return err
 	}
@@ -167,7 +162,7 @@ func (c *fullCluster) backUp(ctx context.Context) error {
 }
 
 func (c *fullCluster) restore(ctx context.Context) error {
-	operator, err := c.operator(1)
+	operator, err := c.all.operator(1)
 	if err != nil {
 		return err
 	}
@@ -234,11 +229,17 @@ func snapshotPositions(s *server, since time.Time) (positions []string) {
 	return positions
 }
 
-func (c *fullCluster) restart(ctx context.Context) error {
-	if err := c.all.restartServer(ctx, 2); err != nil {
-		return err
+// restartWithLeader returns a step that makes the nth node the leader, and then kills and restarts the last node.
+func (c *fullCluster) restartWithLeader(nth int) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := c.all.makeLeader(ctx, nth); err != nil {
+			return err
+		}
+		if err := c.all.restartServer(ctx, 2); err != nil {
+			return err
+		}
+		return c.awaitLastNode(ctx)
 	}
-	return c.awaitLastNode(ctx)
 }
 
 // rejoin pauses a node with its full state, until the leader has compacted the entries that it misses.

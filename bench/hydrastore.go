@@ -226,3 +226,24 @@ func nodes(apis []string, key session.Key, trust *tls.Config) ([]load.Store, err
 	}
 	return stores, nil
 }
+
+// operator returns a client for the operator socket of Hydrastore's nth node.
+func (t *target) operator(nth int) (*client.Client, error) {
+	return client.New(client.Config{Socket: filepath.Join(t.servers[nth].command.Dir, "operator.sock")})
+}
+
+// makeLeader transfers leadership to Hydrastore's nth node.
+func (t *target) makeLeader(ctx context.Context, nth int) error {
+	operator, err := t.operator(nth)
+	if err != nil {
+		return err
+	}
+	return await(ctx, t.servers, func(ctx context.Context) error {
+		status, err := operator.ClusterStatus(ctx)
+		if err != nil || status.LeaderID == status.NodeID {
+			return err
+		}
+		_, err = operator.TransferLeadership(ctx, status.NodeID)
+		return err
+	})
+}

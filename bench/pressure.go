@@ -71,7 +71,7 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 	}
 	for _, c := range o.pressure.cases {
 		for _, name := range o.peers {
-			if c.overHTTP && name == "redis" {
+			if c.noControl && name == "redis" {
 				continue
 			}
 			fmt.Fprintf(progress, "%s: %s\n", c.name, name)

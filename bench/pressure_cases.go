@@ -18,7 +18,7 @@ type pressureCase struct {
 	// multiple is the offered load, relative to the measured capacity. With 0, all connections send without a pause.
 	multiple    float64
 	connections int  // over all servers
-	overHTTP    bool // Redis cannot be the control
+	noControl   bool // Redis cannot be the control
 	memoryMiB   int  // limits.memory; 0 = defaultMemoryMiB
 	prepare     func(context.Context, *target) (callerFactory, error)
 }
@@ -43,10 +43,11 @@ func pressureCases() []pressureCase {
 		{name: "patterns", connections: 12, prepare: patterns},
 		{name: "nested-values", connections: 12, prepare: nestedValues},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
-		{name: "delegations", connections: 300, overHTTP: true, prepare: delegations},
-		{name: "wrong-passwords", connections: 300, overHTTP: true, prepare: wrongPasswords},
-		{name: "unknown-keys", connections: 300, overHTTP: true, prepare: unknownKeys},
-		{name: "unfinished-bodies", connections: 13_000, overHTTP: true, prepare: unfinishedBodies},
+		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
+		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
+		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
+		{name: "unknown-keys", connections: 300, noControl: true, prepare: unknownKeys},
+		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
 	}
 }
 
@@ -170,6 +171,27 @@ func nestedValues(_ context.Context, p *target) (callerFactory, error) {
 // idleConnections logs in and sends nothing more.
 func idleConnections(_ context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller { return redisCaller(p, nth, 1, func(int) []byte { return nil }) }, nil
+}
+
+// slowFollower sends expensive writes through the leader, while one follower runs for only a fifth of the time. A
+// quarter of the callers keep that follower busy with a command that needs no data.
+func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
+	const leader, follower = 0, 2
+	writes, err := listInserts(1_000_000)(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.makeLeader(ctx, leader); err != nil {
+		return nil, err
+	}
+	go p.servers[follower].throttle(5*time.Millisecond, 25*time.Millisecond)
+	reports := pipelines(p, encodeCommand("COMMAND"))
+	return func(nth int) *caller {
+		if nth%4 == 0 {
+			return reports(follower)
+		}
+		return writes(leader)
+	}, nil
 }
 
 // httpCaller returns the nth caller of the REST API. It comes from a network of its own within 127.0.0.0/8, as

@@ -133,3 +133,12 @@ func awaitFor(ctx context.Context, timeout time.Duration, servers []*server, try
 		}
 	}
 }
+
+// throttle lets the process run for only a part of each period, as a container's CPU limit does, until it exits.
+func (s *server) throttle(running, period time.Duration) {
+	for s.command.Process.Signal(syscall.SIGSTOP) == nil {
+		time.Sleep(period - running)
+		_ = s.command.Process.Signal(syscall.SIGCONT) // if it has exited, the next signal fails too
+		time.Sleep(running)
+	}
+}
