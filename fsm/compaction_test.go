@@ -8,18 +8,19 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // Not parallel: it measures the heap.
 func TestCompaction_BoundsMemoryWhileAllValuesChangeSize(t *testing.T) {
 	const count = 10_000
-	empty := liveHeapBytes()
+	empty := testutil.LiveHeapBytes()
 	a := newShop(t, fsm.Options{})
 	a.fill(sessionsOfUsers(4000), count)
 	order := rand.New(rand.NewPCG(1, 2)).Perm(count)
 	for done := 0; done < count; done += count / 10 {
 		a.applyEach(sessionsOfUsers(3500), order[done:done+count/10])
-		if heap, accounted := liveHeapBytes()-empty, a.m.MemoryBytes(); heap > accounted+12<<20 {
+		if heap, accounted := testutil.LiveHeapBytes()-empty, a.m.MemoryBytes(); heap > accounted+12<<20 {
 			t.Fatalf("after %d changes, the heap has %d bytes for a state of %d", done, heap, accounted)
 		}
 	}

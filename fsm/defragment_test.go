@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func alwaysFragmented() int64 { return math.MaxInt64 }
 
 // usedSpanBytes returns the memory of the spans that hold reachable objects. Its callers must not be parallel tests.
 func usedSpanBytes() int64 {
-	liveHeapBytes()
+	testutil.LiveHeapBytes()
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapInuse)

@@ -18,6 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // exported is everything that a machine exports for a migration.
@@ -65,12 +66,12 @@ func TestExport_DoesNotLoadTheState(t *testing.T) {
 	a.fill(sessionsOfUsers(200), 5000)
 	a.fill(plainKeys(200), 5000)
 	data, stateBytes := snapshotOf(t, a.m), a.m.MemoryBytes()
-	before := liveHeapBytes()
+	before := testutil.LiveHeapBytes()
 	e, err := newExport(data)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if held := liveHeapBytes() - before; held > stateBytes/10 {
+	if held := testutil.LiveHeapBytes() - before; held > stateBytes/10 {
 		t.Errorf("the export holds %d bytes of a state of %d", held, stateBytes)
 	}
 	all := readExport(t, e)

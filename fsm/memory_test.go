@@ -3,7 +3,6 @@ package fsm_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"testing"
 
@@ -56,15 +55,6 @@ func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
 			}
 		}
 	}
-}
-
-// liveHeapBytes returns the size of the reachable objects of the process. Its callers must not be parallel tests.
-func liveHeapBytes() int64 {
-	runtime.GC()
-	runtime.GC() // sync.Pool keeps its objects for one cycle
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
 }
 
 // workload returns the command that stores the nth record.
@@ -152,9 +142,9 @@ func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 	}
 	for name, w := range cases {
 		a := newShop(t, fsm.Options{})
-		heap, accounted := liveHeapBytes(), a.m.MemoryBytes()
+		heap, accounted := testutil.LiveHeapBytes(), a.m.MemoryBytes()
 		a.fill(w, count)
-		heap, accounted = liveHeapBytes()-heap, a.m.MemoryBytes()-accounted
+		heap, accounted = testutil.LiveHeapBytes()-heap, a.m.MemoryBytes()-accounted
 		t.Logf("%s take %d bytes each, and count %d", name, heap/count, accounted/count)
 		if charged := a.m.Applications()[0].Usage.MemoryBytes; charged > 0 && charged < accounted {
 			t.Errorf("%s count %d bytes each, but only %d against the quota", name, accounted/count, charged/count)

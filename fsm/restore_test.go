@@ -18,6 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -122,16 +123,16 @@ func (f hookReader) Read([]byte) (int, error) {
 
 // Not parallel: it measures the heap.
 func TestRestore_HoldsOneStateAndShowsNoPartialOne(t *testing.T) {
-	empty := liveHeapBytes()
+	empty := testutil.LiveHeapBytes()
 	a := newShop(t, fsm.Options{})
 	a.fill(sessionsOfUsers(4000), 4000)
-	oneState := liveHeapBytes() - empty
+	oneState := testutil.LiveHeapBytes() - empty
 	data, running := snapshotOf(t, a.m), a.m.Snapshot()
 	defer running.Release()
 	stored := make(chan int, 1)
 	err := a.m.Restore(readerWithHook(data, func() {
 		go func() { stored <- a.m.Stats().Sessions }()
-		if held := liveHeapBytes() - empty - int64(cap(data)); held > oneState*3/4 {
+		if held := testutil.LiveHeapBytes() - empty - int64(cap(data)); held > oneState*3/4 {
 			t.Errorf("halfway through, the heap has %d bytes; one state has %d", held, oneState)
 		}
 		if !a.m.Summary().Loading {
