@@ -15,7 +15,7 @@ const (
 	// flowWindowWork is the declared work after which a group of flows waits until the followers have applied it.
 	flowWindowWork = 50 * time.Millisecond
 	// maxFlowSlowdown limits how far the followers slow a group down: a window lasts at most this many times its work.
-	// So a group that needs less than 5 % of a processor never waits, whatever happens to a follower.
+	// So a group whose window takes a second or more to fill never waits, whatever happens to a follower.
 	maxFlowSlowdown = 20
 	// flowHoldsPerRequest is how many of the longest holds fit into the request timeout. A held batch is already sent,
 	// and each node can have one waiting.
