@@ -1,56 +1,119 @@
 package node_test
 
 import (
+	"context"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestFlowControl_ExpensiveWritesWaitForFollowersApply(t *testing.T) {
-	t.Parallel()
-	var applying [3]sync.Mutex
-	c := startCluster(t, 3, func(i int, config *node.Config) {
-		config.RequestTimeout = 10 * waitTimeout // so that no hold reaches its limit
+// flowControlTimeout is a request timeout with which no hold reaches its limit during a test.
+const flowControlTimeout = 10 * waitTimeout
+
+// stuckFollowerCluster is a cluster in which a test can stop one follower's apply.
+type stuckFollowerCluster struct {
+	*testCluster
+	lead, follower int
+	applying       [3]sync.Mutex
+	registries     [3]*prometheus.Registry
+}
+
+func startStuckFollowerCluster(t *testing.T) *stuckFollowerCluster {
+	c := &stuckFollowerCluster{}
+	c.testCluster = startCluster(t, 3, func(i int, config *node.Config) {
+		c.registries[i] = prometheus.NewRegistry()
+		config.Registerer = c.registries[i]
+		config.RequestTimeout = flowControlTimeout
 		config.Cluster.Faults.Apply = func() {
-			applying[i].Lock()
-			defer applying[i].Unlock()
+			c.applying[i].Lock()
+			defer c.applying[i].Unlock()
 		}
 	})
-	connect, lead := c.application(t), c.leader()
-	other := connect(lead)
-	expensiveWrite := func() error {
-		_, err := c.nodes[lead].Login(
-			batching.WithWork(t.Context(), time.Minute), operator, session.Login{User: "ada", Trusted: true})
-		return err
-	}
+	c.lead = c.leader()
+	c.follower = (c.lead + 1) % 3
+	return c
+}
 
-	applying[(lead+1)%3].Lock()
-	resumeFollower := sync.OnceFunc(applying[(lead+1)%3].Unlock)
-	defer resumeFollower()
-	if err := expensiveWrite(); err != nil {
+// stopApply stops the follower's apply until resume is called, which may happen more than once.
+func (c *stuckFollowerCluster) stopApply() (resume func()) {
+	c.applying[c.follower].Lock()
+	return sync.OnceFunc(c.applying[c.follower].Unlock)
+}
+
+// startExpensiveDeletion deletes a key of an application, with enough declared work to fill a window of flow control.
+func (c *stuckFollowerCluster) startExpensiveDeletion(ctx context.Context, application session.Key) <-chan error {
+	hash := application.Hash()
+	del := &fsmpb.Transaction{Operations: []*fsmpb.Operation{{Name: "del", Args: [][]byte{[]byte("cache")}}}}
+	transact := &fsmpb.Transact{Caller: &fsmpb.Caller{KeyHash: hash[:]}, Transactions: []*fsmpb.Transaction{del}}
+	done := make(chan error, 1)
+	go func() {
+		command := &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: transact}}
+		done <- c.nodes[c.lead].Submit(batching.WithWork(ctx, time.Minute), command)
+	}()
+	return done
+}
+
+func (c *stuckFollowerCluster) createApplication(t *testing.T, name string) session.Key {
+	created, err := c.nodes[c.lead].CreateApplication(t.Context(), byOperator, session.Application{Name: name})
+	if err != nil {
 		t.Fatal(err)
 	}
-	second := make(chan error, 1)
-	go func() { second <- expensiveWrite() }()
-	// This outlasts the gap that follows every long entry.
-	for started := time.Now(); time.Since(started) < 500*time.Millisecond; {
+	return created.Key
+}
+
+func awaitWrite(t *testing.T, name string, done <-chan error) {
+	t.Helper()
+	select {
+	case err := <-done:
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+	case <-time.After(waitTimeout):
+		t.Fatalf("%s still waits", name)
+	}
+}
+
+// Meanwhile, another application saves its sessions and logs its users out.
+func TestFlowControl_ExpensiveWritesWaitForFollowersApply(t *testing.T) {
+	t.Parallel()
+	c := startStuckFollowerCluster(t)
+	shop, other := c.createApplication(t, "shop"), c.application(t)(c.lead)
+	resume := c.stopApply()
+	defer resume()
+
+	awaitWrite(t, "the first write", c.startExpensiveDeletion(t.Context(), shop))
+	second := c.startExpensiveDeletion(t.Context(), shop)
+	const observed = 500 * time.Millisecond // outlasts the gap that follows every long entry
+	for started := time.Now(); time.Since(started) < observed; {
 		execOnSession(t, other, "incr n")
+		execOnSession(t, other, "del n")
 	}
 	if len(second) > 0 {
 		t.Fatalf("the second write finished before the follower applied the first: %v", <-second)
 	}
 
-	resumeFollower()
-	select {
-	case err := <-second:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(waitTimeout):
-		t.Error("the second write still waits, although the follower applies again")
+	resume()
+	awaitWrite(t, "the second write", second)
+	if held := metric(t, c.registries[c.lead], "hydrastore_flow_control_seconds_total"); held == 0 {
+		t.Error("the metric counts no hold")
 	}
+}
+
+func TestFlowControl_UnreadyFollowerIsNotWaitedFor(t *testing.T) {
+	t.Parallel()
+	c := startStuckFollowerCluster(t)
+	shop, other := c.createApplication(t, "shop"), c.application(t)(c.lead)
+	defer c.stopApply()()
+	execOnSession(t, other, "incr n")
+	c.clocks[c.follower].advance(2 * flowControlTimeout) // the follower has lacked that write for so long
+
+	awaitWrite(t, "the first write", c.startExpensiveDeletion(t.Context(), shop))
+	awaitWrite(t, "the second write", c.startExpensiveDeletion(t.Context(), shop))
 }

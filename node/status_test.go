@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -222,7 +223,7 @@ func TestStatus_LaggingMemberAddsNoTolerance(t *testing.T) {
 	tolerated(1)
 }
 
-// metric returns the value of a node's gauge.
+// metric returns the value of a node's gauge or counter.
 func metric(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
@@ -231,7 +232,8 @@ func metric(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	}
 	for _, f := range families {
 		if f.GetName() == name {
-			return f.GetMetric()[0].GetGauge().GetValue()
+			first := f.GetMetric()[0]
+			return cmp.Or(first.GetGauge().GetValue(), first.GetCounter().GetValue())
 		}
 	}
 	t.Fatalf("there is no metric %s", name)

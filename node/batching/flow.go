@@ -8,9 +8,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The groups of flows besides the applications, each of which is a group of its own.
+// The groups of flows besides those of the applications.
 const (
-	groupRevocations = "revocations" // logouts and revocations, of users and applications alike
+	groupRevocations = "revocations" // logouts and revocations without an application's key
 	groupRequests    = "requests"    // all other requests by REST, forward auth, pages and compatibility protocols
 	groupCluster     = "cluster"     // the nodes' own writes, such as queued touches, and those of operators
 )
@@ -28,6 +28,12 @@ func ApplicationFlow(name string) Flow {
 	return Flow{Group: "application " + name, Owner: fsm.KeyOwner{Name: name, IsApplication: true}}
 }
 
+// applicationRevocationFlow returns the flow of an application's deletions. They can be expensive, and the leader holds
+// back whole groups for that, so no other caller's logouts are in their group.
+func applicationRevocationFlow(owner fsm.KeyOwner) Flow {
+	return Flow{Group: groupRevocations + " of " + owner.Name, Owner: owner}
+}
+
 // FlowOf returns the flow of a command.
 func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	key, caller := keyOf(c)
@@ -36,6 +42,8 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 		owner = m.KeyOwner(session.KeyHash(key))
 	}
 	switch {
+	case isRevocation(c) && owner.IsApplication:
+		return applicationRevocationFlow(owner)
 	case isRevocation(c):
 		return Flow{Group: groupRevocations, Owner: owner}
 	case caller.GetSystem() || isMaintenance(c):

@@ -74,6 +74,8 @@ func (s *scheduler) reject(item *queuedCommand) {
 }
 
 // startBatch takes the next batch from the queue and counts it as in flight. It returns nil if no command may leave.
+//
+// The leader holds back a batch as a whole, so groups share one only if it takes the last free slot.
 func (s *scheduler) startBatch() *Batch {
 	if s.queue.Len() == 0 {
 		return nil
@@ -81,6 +83,9 @@ func (s *scheduler) startBatch() *Batch {
 	b := &Batch{started: time.Now()}
 	free := s.limits.BatchesInFlight - s.batches
 	mayJoin := func(group string) bool {
+		if free > 1 && len(b.groups) > 0 && b.groups[0].group != group {
+			return false
+		}
 		flight := s.inFlight[group]
 		return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(group) < maxGroupCost
 	}
