@@ -120,6 +120,7 @@ func (c Ceremony) Register(response string) *fsmpb.Passkey {
 	if err != nil {
 		return nil
 	}
+	dropAttestation(&parsed.Response.AttestationObject)
 	created, err := party.CreateCredential(ceremonyUser{c}, c.sessionData(), parsed)
 	if err != nil || len(created.PublicKey) > maxPublicKeyBytes || c.indexOf(created.ID) >= 0 {
 		return nil
@@ -130,6 +131,14 @@ func (c Ceremony) Register(response string) *fsmpb.Passkey {
 	}
 	c.Factors.Passkeys = append(c.Factors.Passkeys, passkey)
 	return passkey
+}
+
+// dropAttestation removes a statement that was not requested, as a browser does (WebAuthn Level 3, section 5.1.3).
+// Without trusted roots it proves nothing, and the client would choose the keys, and thus the cost, of its signatures.
+func dropAttestation(a *protocol.AttestationObject) {
+	a.Format = string(protocol.AttestationFormatNone)
+	a.AttStatement = nil
+	a.SubStatements = nil
 }
 
 // Authenticate verifies the JSON response to RequestOptions, and records the passkey's signature counter in Factors. It

@@ -25,6 +25,7 @@ type authenticator struct {
 	challenge    []byte
 	counter      uint32
 	flags        byte
+	attestation  map[string]any // a statement in the format "packed"; nil = none
 }
 
 func newKey(seed byte) ed25519.PrivateKey {
@@ -45,7 +46,11 @@ func (a authenticator) respond(register bool) string {
 	if register {
 		coseKey, _ := webauthncbor.Marshal(map[int]any{1: 1, 3: -8, -1: 6, -2: []byte(a.key.Public().(ed25519.PublicKey))})
 		data = slices.Concat(data, make([]byte, 16), []byte{0, byte(len(credentialID))}, []byte(credentialID), coseKey)
-		object, _ := webauthncbor.Marshal(map[string]any{"fmt": "none", "attStmt": map[string]any{}, "authData": data})
+		format, statement := "none", map[string]any{}
+		if a.attestation != nil {
+			format, statement = "packed", a.attestation
+		}
+		object, _ := webauthncbor.Marshal(map[string]any{"fmt": format, "attStmt": statement, "authData": data})
 		response["attestationObject"] = encode(object)
 	} else {
 		clientHash := sha256.Sum256(client)
@@ -63,7 +68,16 @@ func newCeremony() (secondfactor.Ceremony, authenticator) {
 		Host: host, User: "ada", Challenge: bytes.Repeat([]byte{7}, secondfactor.ChallengeBytes),
 		Factors: &fsmpb.SecondFactors{Handle: make([]byte, secondfactor.HandleBytes)},
 	}
-	return c, authenticator{newKey(1), "https://" + host + ":8443", host, c.Challenge, 1, userPresent}
+	return c, authenticator{newKey(1), "https://" + host + ":8443", host, c.Challenge, 1, userPresent, nil}
+}
+
+func TestCeremony_DoesNotVerifyAttestation(t *testing.T) {
+	t.Parallel()
+	c, a := newCeremony()
+	a.attestation = map[string]any{"alg": -8, "sig": make([]byte, ed25519.SignatureSize)}
+	if c.Register(a.respond(true)) == nil {
+		t.Error("the registration failed, so the statement was verified")
+	}
 }
 
 func TestCeremony_RejectsForeignResponses(t *testing.T) {
