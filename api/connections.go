@@ -61,7 +61,7 @@ func unwrapLimitedConn(conn net.Conn) *connlimit.Conn {
 		switch outer := conn.(type) {
 		case *connlimit.Conn:
 			return outer
-		case interface{ NetConn() net.Conn }: // tls.Conn
+		case interface{ NetConn() net.Conn }: // tls.Conn, and its limit
 			conn = outer.NetConn()
 		case *proxyproto.Conn:
 			conn = outer.Raw()

@@ -3,7 +3,6 @@ package redis
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,6 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/tlslimit"
 )
 
 // conn is a client connection. Its fields belong to its goroutine unless noted.
@@ -69,7 +69,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 	}
 	c.transport = transport{raw: raw, socket: raw, account: &c.account, writeTimeout: s.config.WriteTimeout}
 	if s.tls != nil {
-		c.transport.socket = tls.Server(raw, s.tls)
+		c.transport.socket = tlslimit.Server(raw, s.tls)
 	}
 	c.in = resp.Reader{
 		In: bufio.NewReaderSize(c, resp.BufferSize), Reserve: c.reserveCommandBytes, MaxBytes: s.config.MaxCommandBytes,

@@ -2,7 +2,6 @@ package sentinel
 
 import (
 	"bufio"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/tlslimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -44,7 +44,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 		protocol: 2,
 	}
 	if s.tls != nil {
-		c.socket = tls.Server(raw, s.tls)
+		c.socket = tlslimit.Server(raw, s.tls)
 	}
 	c.out.To = c
 	return c

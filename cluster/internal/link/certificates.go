@@ -13,6 +13,8 @@ import (
 	"math/big"
 	"net"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/tlslimit"
 )
 
 // tlsProvider provides this node's TLS configuration and its checks of a peer.
@@ -38,7 +40,7 @@ func openTLSProvider(cfg Config) (tlsProvider, error) {
 func (l *Link) tlsHandshake(ctx context.Context, conn net.Conn, isDialer bool) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.HandshakeTimeout)
 	defer cancel()
-	secured := tls.Server(conn, l.certs.tlsConfig())
+	secured := tlslimit.Server(conn, l.certs.tlsConfig())
 	if isDialer {
 		secured = tls.Client(conn, l.certs.tlsConfig())
 	}
