@@ -47,6 +47,7 @@ type conn struct {
 
 	parsed      int    // commands since the last read
 	releaseTurn func() // nil outside a turn; see beginTurn
+	written     int    // bytes since the last turn for output
 	batch       pipelineBatch
 	multi       *multiState // nil outside MULTI
 	watches     watchedKeys
@@ -74,7 +75,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 	c.in = resp.Reader{
 		In: bufio.NewReaderSize(c, resp.BufferSize), Reserve: c.reserveCommandBytes, MaxBytes: s.config.MaxCommandBytes,
 	}
-	c.out = resp.Writer{To: &c.transport}
+	c.out = resp.Writer{To: c}
 	return c
 }
 

@@ -3,6 +3,8 @@ package redis
 import (
 	"context"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // HoldReportSlot takes an application's slot for commands such as INFO, until the test ends.
@@ -12,6 +14,14 @@ func (s *Server) HoldReportSlot(t *testing.T, application string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(release)
+}
+
+// SetOutputTurns replaces the turns for output and their pass through the run queue. No connection may be open.
+func (s *Server) SetOutputTurns(slots int, yield func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.outputTurns = fairqueue.NewSemaphore(slots, "connections")
+	s.yield = yield
 }
 
 // HoldParseSlots takes all slots for long pipelines that an application can get.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,8 @@ type Server struct {
 	metrics        *metrics
 	connections    *connlimit.Limiter
 	parseSlots     *fairqueue.Semaphore
+	outputTurns    *fairqueue.Semaphore
+	yield          func()               // runtime.Gosched
 	reportSlots    *fairqueue.Semaphore // one for each application; see buildsReport
 	shares         *connectionShares
 	budget         memoryBudget
@@ -75,6 +78,8 @@ func New(config Config, service Service) (*Server, error) {
 	})
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")
 	s.parseSlots = newParseSlots()
+	s.outputTurns = newOutputTurns()
+	s.yield = runtime.Gosched
 	s.shares = newConnectionShares(s.config.MaxConnections)
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)

@@ -210,6 +210,9 @@ func (c *conn) confirmSubscriptions(r subscriptionBatch, names []keyspace.Reply,
 // deliverMessages sends the client its pending pub/sub messages, up to the last one that this node has applied.
 func (c *conn) deliverMessages() {
 	if s := c.subscriber; s != nil && c.canSendReplies() {
+		if s.backlog.Load() > 0 { // one message can have woken all connections of the application
+			c.awaitOutputTurn()
+		}
 		s.broker.fanOutPendingMessages()
 		checked := false
 		s.drain(func(d messageDelivery) {

@@ -27,19 +27,8 @@ func newTurns(perProcessor int) *fairqueue.Semaphore {
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
-//
-// Go's scheduler has no priorities. If thousands of connections receive input at once, the goroutines of Raft and of
-// all other clients wait behind them. So a connection holds a slot of its subnet while it passes through the run queue
-// once. On an idle node that takes no time. On a busy one the slots fill, and further connections wait in a fair queue
-// instead of the run queue. The slot is free again before the computation starts, so a client cannot keep it.
 func (c *Conn) awaitTurn(turns *fairqueue.Semaphore) error {
-	release, err := turns.Acquire(c.ctx, c.flow)
-	if err != nil {
-		return net.ErrClosed
-	}
-	defer release()
-	c.limiter.yield()
-	if c.ctx.Err() != nil {
+	if turns.TakeTurn(c.ctx, c.flow, c.limiter.yield) != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil

@@ -66,6 +66,23 @@ func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), e
 	return (&slot{semaphore: s, flow: flow}).release, nil
 }
 
+// TakeTurn precedes a bounded computation that thousands of goroutines may want to start at once. yield is
+// runtime.Gosched, except in tests. The errors are those of Acquire.
+//
+// Go's scheduler has no priorities, so the goroutines of Raft and of all other clients would wait behind those. So each
+// holds a slot of its flow while it passes through the run queue once. On an idle node that takes no time. On a busy
+// one the slots fill, and further goroutines wait in the fair queue instead of the run queue. The slot is free again
+// before the computation starts, so a client that stalls cannot keep it.
+func (s *Semaphore) TakeTurn(ctx context.Context, flow string, yield func()) error {
+	release, err := s.Acquire(ctx, flow)
+	if err != nil {
+		return err
+	}
+	defer release()
+	yield()
+	return nil
+}
+
 // slot is a granted slot. It needs fewer allocations than sync.OnceFunc, and every Redis command takes one.
 type slot struct {
 	semaphore *Semaphore

@@ -1,0 +1,63 @@
+package redis_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+func TestOutput_TakesTurnsByItsSize(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetOutputTurns(2, func() { turns.Add(1) })
+	c, value := h.open(), strings.Repeat("x", 1<<20)
+	c.do("SET", "large", value)
+	if got := turns.Load(); got != 0 {
+		t.Errorf("short replies took %d turns", got)
+	}
+	c.do("GET", "large")
+	if got := turns.Load(); got != 8 {
+		t.Errorf("1 MiB took %d turns, want 8", got)
+	}
+}
+
+// The node is so busy that no turn ends. Another application still gets a turn.
+func TestOutput_SubscribersWaitOutsideTheRunQueue(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var runnable atomic.Int64
+	busy := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(busy) })
+	defer resume()
+	const share = 4
+	h.server.SetOutputTurns(2*share, func() {
+		runnable.Add(1)
+		<-busy
+	})
+	publish := func(f *fixture, count, wantRunnable int) (subscribers []*wire) {
+		for range count {
+			subscriber := f.open()
+			subscriber.line("SUBSCRIBE news")
+			subscribers = append(subscribers, subscriber)
+		}
+		f.open().do("PUBLISH", "news", "hello")
+		testutil.Eventually(t, "the subscribers to take turns", func() error {
+			if got := runnable.Load(); got != int64(wantRunnable) {
+				return fmt.Errorf("%d are runnable, want %d", got, wantRunnable)
+			}
+			return nil
+		})
+		return subscribers
+	}
+	shop := publish(h, share+10, share)
+	blog := publish(h.otherApplication(), 1, share+1)
+	resume()
+	for _, subscriber := range append(shop, blog...) {
+		subscriber.expect(`["message" "news" "hello"]`)
+	}
+}
