@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -13,11 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/http2"
-
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -211,41 +207,6 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 
 func (l *pipeListener) Close() error   { close(l.closed); return nil }
 func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "unix"} }
-
-// One connection is limited in concurrent streams and in buffered data.
-func TestHTTP2Settings(t *testing.T) {
-	t.Parallel()
-	certificate, key, pool := testutil.LoopbackCert(t)
-	h := newFixture(t, func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certificate, key })
-	conn, err := tls.Dial("tcp", serve(t, h), &tls.Config{RootCAs: pool, NextProtos: []string{"h2"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
-	if _, err := io.WriteString(conn, http2.ClientPreface); err != nil {
-		t.Fatal(err)
-	}
-	framer := http2.NewFramer(conn, conn)
-	if err := framer.WriteSettings(); err != nil {
-		t.Fatal(err)
-	}
-	frame, err := framer.ReadFrame()
-	if err != nil {
-		t.Fatal(err)
-	}
-	settings, ok := frame.(*http2.SettingsFrame)
-	if !ok {
-		t.Fatalf("got %v, want the settings", frame)
-	}
-	for id, limit := range map[http2.SettingID]uint32{
-		http2.SettingMaxConcurrentStreams: 32, http2.SettingInitialWindowSize: 64 << 10, http2.SettingMaxFrameSize: 16 << 10,
-	} {
-		if got, sent := settings.Value(id); !sent || got > limit {
-			t.Errorf("%v is %d, want at most %d", id, got, limit)
-		}
-	}
-}
 
 // unknownKey returns a well-formed key that matches no session.
 func unknownKey(t *testing.T) session.Key {

@@ -47,8 +47,8 @@ type Config struct {
 	// Default: device.DefaultPrefix.
 	DevicePrefix string
 
-	// TLSCertFile and TLSKeyFile (PEM) enable TLS 1.2 and 1.3 with HTTP/2 on the public listener. Set both or neither.
-	// They are reloaded when they change.
+	// TLSCertFile and TLSKeyFile (PEM) enable TLS 1.2 and 1.3 on the public listener. Set both or neither. They are
+	// reloaded when they change.
 	TLSCertFile, TLSKeyFile string
 
 	// MaxBodyBytes limits the body of an authenticated request; larger bodies get 413. Default 64 KiB: see
@@ -72,8 +72,6 @@ type Config struct {
 	// MaxConnectionsPerNetwork limits connections from one IPv4 /24 or IPv6 /48. Trusted proxies are exempt. Default
 	// 4,096; 0 = unlimited.
 	MaxConnectionsPerNetwork int
-	// MaxStreams limits concurrent requests per HTTP/2 connection; the client queues the rest. Default 32.
-	MaxStreams int
 
 	// ReadHeaderTimeout, ReadTimeout (which includes the body) and WriteTimeout apply per request; IdleTimeout applies
 	// between requests on a keep-alive connection. WriteTimeout must exceed the service's request timeout. IdleTimeout
@@ -120,7 +118,7 @@ func DefaultConfig() Config {
 	return Config{
 		MaxBodyBytes: MaxBodyBytesForAttributes(contract.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
 		MaxOperatorBodyBytes: 1 << 20, MaxHeldBytes: 64 << 20,
-		MaxHeaderBytes: 16 << 10, MaxConnections: 16384, MaxConnectionsPerNetwork: 4096, MaxStreams: 32,
+		MaxHeaderBytes: 16 << 10, MaxConnections: 16384, MaxConnectionsPerNetwork: 4096,
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: 90 * time.Second,
 		DrainDelay:  2 * time.Second,
@@ -134,7 +132,6 @@ func (c Config) Validate() error {
 		validateSettingAtLeast("max keyless body bytes", c.MaxKeylessBodyBytes, 1024),
 		validateSettingAtLeast("max operator body bytes", c.MaxOperatorBodyBytes, 1024),
 		validateSettingAtLeast("max held bytes", c.MaxHeldBytes, 1<<20),
-		validateSettingAtLeast("max streams", int64(c.MaxStreams), 1),
 		validateSettingAtLeast("max header bytes", int64(c.MaxHeaderBytes), 1024),
 		validateSettingAtLeast("max connections", int64(c.MaxConnections), 1),
 		validateSettingAtLeast("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
@@ -209,7 +206,7 @@ func (c Config) loadTLS() (*tls.Config, error) {
 	if c.TLSCertFile == "" {
 		return nil, nil
 	}
-	config, err := tlsreload.ServerConfig(c.TLSCertFile, c.TLSKeyFile, c.Logger, "h2", "http/1.1")
+	config, err := tlsreload.ServerConfig(c.TLSCertFile, c.TLSKeyFile, c.Logger, "http/1.1")
 	if err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}

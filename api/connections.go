@@ -41,7 +41,6 @@ func connContext(ctx context.Context, conn net.Conn) context.Context {
 func (s *Server) trackConnState(conn net.Conn, state http.ConnState) {
 	if state == http.StateClosed {
 		s.handshakes.ObserveClosed(conn)
-		s.http2.release(conn)
 	}
 	if state != http.StateActive && state != http.StateIdle {
 		return

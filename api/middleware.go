@@ -33,9 +33,6 @@ var (
 // errors and panics to problem documents, records metrics and writes the access log.
 func (rt *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
-		if r := c.Request(); r.ProtoMajor > 1 { // overlapping streams keep the connection in use; see http2Quota
-			httpx.AllowLongRequest(r)
-		}
 		code := rt.serveRequest(c, next)
 		rt.paceRejection(c.Request(), code)
 		return nil

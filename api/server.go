@@ -37,7 +37,6 @@ type Server struct {
 	draining     atomic.Bool
 	stopping     context.Context    // canceled when the listeners close
 	connections  *connlimit.Limiter // of the public listeners
-	http2        *http2Quota
 	proxyWarning untrustedProxyWarning
 	handshakes   handshake.Monitor
 
@@ -65,16 +64,12 @@ func New(config Config, service rest.Service) (*Server, error) {
 	if s.tls, err = config.loadTLS(); err != nil {
 		return nil, err
 	}
-	s.http2 = newHTTP2Quota(s.config, s.addresses.IsTrustedProxy)
-	if s.tls != nil {
-		s.http2.enforceIn(s.tls)
-	}
 	if s.requestIDs, err = newRequestIDGenerator(); err != nil {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrustedProxy,
-		StalledWrite: stalledWrite, SlowRequest: slowRequest, IdleBytes: idleBytes, TLS: s.tls != nil,
+		StalledWrite: stalledWrite, SlowRequest: slowRequest, IdleBytes: idleBytes, TLS: s.tls != nil, PaceInput: true,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -112,26 +107,17 @@ func (s *Server) checkReady(local bool) error {
 
 func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	c := s.config
+	var protocols http.Protocols
+	protocols.SetHTTP1(true) // the limits on connections do not bound the work of HTTP/2 frames; see ADR 191
 	return &http.Server{
 		Handler: limitHeaderFields(routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler))),
 
 		DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout:            c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: s.trackConnState, ConnContext: connContext,
-		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
-		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: c.MaxStreams, MaxReadFrameSize: minFrameBytes,
-			MaxReceiveBufferPerConnection: windowBytes, MaxReceiveBufferPerStream: windowBytes,
-		},
+		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug), Protocols: &protocols,
 	}
 }
-
-// HTTP/2 limits on the data that one connection can make the server buffer before a handler reads it: one frame, plus
-// one window shared by all streams.
-const (
-	minFrameBytes = 16 << 10 // the minimum that RFC 9113 allows
-	windowBytes   = 64 << 10
-)
 
 // Serve serves the public API on l until Shutdown, then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer, s.connections, l) }
@@ -140,7 +126,7 @@ func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer,
 // separate limit, so that a flood at the public listener does not lock admins out.
 func (s *Server) ServeAdmin(l net.Listener) error {
 	limiter := connlimit.New(connlimit.Limits{
-		Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes, TLS: s.tls != nil,
+		Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes, TLS: s.tls != nil, PaceInput: true,
 	})
 	return s.serveTCP(s.adminServer, limiter, l)
 }

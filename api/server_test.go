@@ -246,8 +246,8 @@ func TestTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = r.Body.Close()
-	if r.StatusCode != 200 || r.ProtoMajor != 2 {
-		t.Errorf("got %d over %s, want 200 over HTTP/2", r.StatusCode, r.Proto)
+	if r.StatusCode != 200 || r.ProtoMajor != 1 {
+		t.Errorf("got %d over %s, want 200 over HTTP/1.1", r.StatusCode, r.Proto)
 	}
 	_, err = tls.Dial("tcp", address, &tls.Config{RootCAs: pool, MaxVersion: tls.VersionTLS11})
 	if err == nil {
@@ -275,33 +275,4 @@ func TestConfig_Validate(t *testing.T) {
 			t.Errorf("%s: was taken", name)
 		}
 	}
-}
-
-func TestHTTP2_ConnectionsBeyondQuotaGetHTTP1(t *testing.T) {
-	t.Parallel()
-	certificate, key, pool := testutil.LoopbackCert(t)
-	address := serve(t, newFixture(t, longTimeouts, func(c *api.Config) {
-		c.TLSCertFile, c.TLSKeyFile = certificate, key
-		c.MaxConnections, c.MaxConnectionsPerNetwork, c.MaxStreams = 32, 32, 32
-	}))
-	dial := func() *tls.Conn {
-		conn, err := tls.Dial("tcp", address, &tls.Config{RootCAs: pool, NextProtos: []string{"h2", "http/1.1"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = conn.Close() })
-		return conn
-	}
-	first, second := dial(), dial()
-	if a, b := first.ConnectionState(), second.ConnectionState(); a.NegotiatedProtocol != "h2" ||
-		b.NegotiatedProtocol != "http/1.1" {
-		t.Errorf("got %q and %q, want h2 and http/1.1", a.NegotiatedProtocol, b.NegotiatedProtocol)
-	}
-	wantResponse(t, second)
-	_ = first.Close()
-	testutil.Eventually(t, "HTTP/2 for a new connection", func() bool {
-		conn := dial()
-		defer conn.Close()
-		return conn.ConnectionState().NegotiatedProtocol == "h2"
-	})
 }

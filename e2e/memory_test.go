@@ -28,13 +28,11 @@ import (
 
 const (
 	memoryLimit      = 768 << 20 // of a small node
-	unfinishedLogins = 900
-	unfinishedInOne  = 250 // on one HTTP/2 connection, if the node allows it
+	unfinishedLogins = 1150
 )
 
-// A node with 768 MiB serves logins and checks while unauthenticated clients send 900 login requests that never finish,
-// and 250 more over HTTP/2. The test reads the peak memory (VmHWM) instead of enforcing a limit, so that a failure
-// shows the excess.
+// A node with 768 MiB serves logins and checks while unauthenticated clients send 1,150 login requests that never
+// finish. The test reads the peak memory (VmHWM) instead of enforcing a limit, so that a failure shows the excess.
 func TestMemory_UnfinishedBodies(t *testing.T) {
 	testutil.RequireIntegration(t)
 	t.Parallel()
@@ -51,20 +49,17 @@ func TestMemory_UnfinishedBodies(t *testing.T) {
 	defer close(stop)
 	// The general body limit, and the limit for unauthenticated requests.
 	for _, size := range []int{1<<20 - 1, 16<<10 - 1} {
-		sendUnfinished(t, &attackers, stop, tlsClient(client, false), s.api, unfinishedLogins, size)
-		serveMeanwhile(t, client, s.api)
-		sendUnfinished(t, &attackers, stop, tlsClient(client, true), s.api, unfinishedInOne, size)
+		sendUnfinished(t, &attackers, stop, tlsClient(client), s.api, unfinishedLogins, size)
 		serveMeanwhile(t, client, s.api)
 		peak := peakMemory(t, s.cmd.Process.Pid)
-		t.Logf("%d + %d unfinished logins of %d bytes: peak memory %d MiB",
-			unfinishedLogins, unfinishedInOne, size, peak>>20)
+		t.Logf("%d unfinished logins of %d bytes: peak memory %d MiB", unfinishedLogins, size, peak>>20)
 		if peak > memoryLimit {
 			t.Fatalf("the node has had %d MiB of memory, more than %d", peak>>20, memoryLimit>>20)
 		}
 	}
 }
 
-// startWithTLS starts one node with TLS, and so HTTP/2, and returns a client that trusts it.
+// startWithTLS starts one node with TLS, and returns a client that trusts it.
 func startWithTLS(t *testing.T) (*server, *http.Client) {
 	t.Helper()
 	certSource := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
@@ -105,10 +100,10 @@ func startWithTLS(t *testing.T) (*server, *http.Client) {
 	return s, client
 }
 
-// tlsClient returns a client with its own connections: one per request, or multiplexed.
-func tlsClient(like *http.Client, multiplexed bool) *http.Client {
+// tlsClient returns a client with its own connections.
+func tlsClient(like *http.Client) *http.Client {
 	trust := like.Transport.(*http.Transport).TLSClientConfig.RootCAs
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust}, ForceAttemptHTTP2: multiplexed}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust}}
 	return &http.Client{Transport: transport}
 }
 

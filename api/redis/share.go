@@ -36,7 +36,7 @@ func (s *connectionShares) add(application string, c *conn) (largest string, con
 	}
 	s.byApp[application][c] = struct{}{}
 	s.count++
-	c.transport.raw.Pin()
+	c.transport.raw.Pin(application)
 	if s.count <= s.max {
 		return "", 0
 	}

@@ -4,8 +4,8 @@
 // idle longest. A connection in use counts as idle while the server waits for its client, or once its request is slow.
 // Pinned connections are never evicted.
 //
-// The processors are shared, too: TLS handshakes, long headers and pipelined requests take turns by subnet, and on a
-// crowded port all requests do.
+// The processors are shared, too: TLS handshakes, long headers, long input and pipelined requests take turns by subnet,
+// and on a crowded port all requests do.
 package connlimit
 
 import (
@@ -45,6 +45,9 @@ type Limits struct {
 	IdleBytes int64
 	// TLS says that connections begin with a TLS handshake. Until one is in use or pinned, each read waits for a turn.
 	TLS bool
+	// PaceInput makes a connection that is in use or pinned wait for a turn after each 16 KiB that it reads. Input can
+	// cost far more than its size suggests: a TLS record or a chunk may hold a single byte.
+	PaceInput bool
 }
 
 // Limiter holds the open connections of one port. It is safe for concurrent use.
@@ -120,7 +123,7 @@ type Conn struct {
 	net.Conn
 	limiter *Limiter
 	key     subnetKey
-	flow    string // of its turns
+	flow    atomic.Pointer[string] // of its turns
 	added   time.Time
 	ctx     context.Context // canceled when the connection closes
 	cancel  context.CancelFunc
@@ -129,6 +132,7 @@ type Conn struct {
 	established   atomic.Bool // it has been in use or pinned
 
 	received  atomic.Int64 // bytes since the connection was last in use; see Limits.IdleBytes
+	unpaced   atomic.Int64 // bytes since its last turn; see Limits.PaceInput
 	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
 	slowAt    atomic.Int64 // likewise for the current use
 
@@ -149,7 +153,7 @@ const admitRetryDelay = 2 * time.Millisecond
 // blocks for up to Limits.MinAge.
 func (lim *Limiter) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
-	c.flow = c.key.flow()
+	c.flow.Store(new(c.key.flow()))
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
@@ -335,8 +339,9 @@ func (c *Conn) EndWait() {
 }
 
 // Pin exempts the connection from eviction and from Limits.PerSubnet. The caller must limit pinned connections itself,
-// to fewer than Limits.Total.
-func (c *Conn) Pin() {
+// to fewer than Limits.Total. The connection shares its turns with the others of owner, instead of its subnet's.
+func (c *Conn) Pin(owner string) {
+	c.flow.Store(new("owner " + owner))
 	c.pinned.Store(true)
 	c.established.Store(true)
 	c.forgetReceived()
@@ -347,6 +352,7 @@ func (c *Conn) Pin() {
 
 // Unpin undoes Pin.
 func (c *Conn) Unpin() {
+	c.flow.Store(new(c.key.flow()))
 	c.pinned.Store(false)
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()

@@ -150,7 +150,7 @@ func TestSet_SparesNewConnections(t *testing.T) {
 		began := time.Now()
 		go func() {
 			time.Sleep(time.Second / 2)
-			slow.Pin()
+			slow.Pin("shop")
 		}()
 		if p.connect("third", "192.0.2.1") == nil || time.Since(began) != time.Second {
 			t.Errorf("the third connection waited %v, want admission after 1s", time.Since(began))

@@ -3,12 +3,17 @@ package connlimit
 // Read implements net.Conn. It enforces Limits.IdleBytes, and waits for a turn if the input needs one.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if n == 0 || c.inUse.Load() || c.pinned.Load() {
-		return n, err
+	var closed error
+	switch {
+	case n == 0:
+	case c.inUse.Load() || c.pinned.Load():
+		closed = c.paceInput(n)
+	default:
+		c.countReceived(int64(n))
+		closed = c.awaitTurnForInput(n)
 	}
-	c.countReceived(int64(n))
-	if err := c.awaitTurnForInput(n); err != nil {
-		return 0, err
+	if closed != nil {
+		return 0, closed
 	}
 	return n, err
 }

@@ -17,6 +17,8 @@ const (
 const (
 	// shortBytes is the input of a short request. As the shortest possible header lines, it takes about 0.1 ms to parse.
 	shortBytes = 2 << 10
+	// pacedBytes is the input that a connection in use may read between two turns: one full TLS record.
+	pacedBytes = 16 << 10
 	// crowd is the number of open connections above which short requests need turns, too.
 	crowd = 512
 )
@@ -28,7 +30,7 @@ func newTurns(perProcessor int) *fairqueue.Semaphore {
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
 func (c *Conn) awaitTurn(turns *fairqueue.Semaphore) error {
-	if turns.TakeTurn(c.ctx, c.flow, c.limiter.yield) != nil || c.ctx.Err() != nil {
+	if turns.TakeTurn(c.ctx, *c.flow.Load(), c.limiter.yield) != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil
@@ -60,11 +62,24 @@ func (c *Conn) awaitTurnForInput(n int) error {
 	return c.awaitTurn(turns)
 }
 
+// paceInput waits for the turn that a connection in use needs after it has read n bytes, if any.
+func (c *Conn) paceInput(n int) error {
+	if !c.limiter.limits.PaceInput || c.unpaced.Add(int64(n)) < pacedBytes {
+		return nil
+	}
+	c.unpaced.Store(0)
+	return c.awaitTurn(c.limiter.longTurns)
+}
+
+// AwaitRequestTurn waits for the turn of a short request. It returns early if the connection is closed, which fails
+// that request.
+func (c *Conn) AwaitRequestTurn() { _ = c.awaitTurn(c.limiter.shortTurns) }
+
 // BeginRequest is SetInUse(true) for a protocol whose connections are idle between requests. A pipelined request first
 // waits for a turn, because its connection would otherwise compute without ever waiting for the client.
 func (c *Conn) BeginRequest() {
 	if pipelined := c.received.Load() == 0; pipelined {
-		_ = c.awaitTurn(c.limiter.shortTurns) // the request fails on the closed connection
+		c.AwaitRequestTurn()
 	}
 	c.SetInUse(true)
 }

@@ -35,13 +35,31 @@ func TestTurns_AreTakenOnlyForExpensiveInput(t *testing.T) {
 		"long header":        {false, func(c *connlimit.Conn) { request(c, 2000, 2000, 2000) }, 2},
 		"pipelined requests": {false, func(c *connlimit.Conn) { request(c, 100); request(c); request(c) }, 2},
 		"handshake":          {true, func(c *connlimit.Conn) { request(c, 500, 50); request(c, 100) }, 2},
-		"pinned":             {true, func(c *connlimit.Conn) { c.Pin(); _ = read(c, 4096) }, 0},
+		"pinned":             {true, func(c *connlimit.Conn) { c.Pin("shop"); _ = read(c, 4096) }, 0},
 	} {
 		p, turns := newPort(t, connlimit.Limits{Total: 1, TLS: test.tls}), 0
 		p.set.SetYield(func() { turns++ })
 		test.play(p.connect("client", "192.0.2.1"))
 		if turns != test.want {
 			t.Errorf("%s: got %d turns, want %d", name, turns, test.want)
+		}
+	}
+}
+
+func TestTurns_AreTakenForLongInputOfConnectionsInUse(t *testing.T) {
+	t.Parallel()
+	for paced, want := range map[bool]int{false: 0, true: 4} {
+		p, turns := newPort(t, connlimit.Limits{Total: 2, PaceInput: paced}), 0
+		p.set.SetYield(func() { turns++ })
+		inUse, pinned := p.connect("in use", "192.0.2.1"), p.connect("pinned", "192.0.2.1")
+		inUse.SetInUse(true)
+		pinned.Pin("shop")
+		for range 10 {
+			_ = read(inUse, 4096)
+			_ = read(pinned, 4096)
+		}
+		if turns != want {
+			t.Errorf("PaceInput %v: twice 40 KiB took %d turns, want %d", paced, turns, want)
 		}
 	}
 }

@@ -33,11 +33,9 @@ func AllowLongRequest(r *http.Request) {
 	}
 }
 
-// AbandonBody closes an HTTP/1 connection after the response, because net/http would otherwise wait for the unread body
+// AbandonBody closes the connection after the response, because net/http would otherwise wait for the unread body
 // before it responds. It still waits for the body before it closes, so the connection is evictable from now on.
 func AbandonBody(c echo.Context) {
-	if r := c.Request(); r.ProtoMajor == 1 {
-		c.Response().Header().Set(echo.HeaderConnection, "close")
-		WaitForClient(r)
-	}
+	c.Response().Header().Set(echo.HeaderConnection, "close")
+	WaitForClient(c.Request())
 }

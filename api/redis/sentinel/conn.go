@@ -70,20 +70,24 @@ func (c *conn) serve() {
 			return
 		}
 		open = c.handleFrame(f, errors.Join(err, f.Rejected))
-		c.paceKeylessClient()
+		c.paceClient()
 	}
 }
 
-// A client without a key may send keylessBurst commands at once, and then one every keylessInterval. Discovery needs
-// about five.
+// A client may send commandBurst commands at once; discovery needs about five. Then it takes turns, and without a key
+// it may send one command every keylessInterval.
 const (
-	keylessBurst    = 32
+	commandBurst    = 32
 	keylessInterval = 50 * time.Millisecond
 )
 
-func (c *conn) paceKeylessClient() {
+func (c *conn) paceClient() {
 	c.commands++
-	if c.authenticated || c.commands <= keylessBurst { // only this goroutine writes authenticated
+	if c.commands <= commandBurst {
+		return
+	}
+	if c.authenticated { // only this goroutine writes it
+		c.raw.AwaitRequestTurn()
 		return
 	}
 	select {

@@ -71,6 +71,7 @@ func New(config Config, node Node) (*Server, error) {
 		return nil, fmt.Errorf("configure the Sentinel port: %w", err)
 	}
 	config.Connections.TLS = config.TLSCertFile != ""
+	config.Connections.PaceInput = true
 	s := &Server{
 		config: config, node: node, self: splitEndpoint(config.RedisAddress), limiter: connlimit.New(config.Connections),
 		shares: newProtectionShares(config.Connections.Total), conns: map[*conn]struct{}{},

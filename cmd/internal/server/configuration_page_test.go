@@ -99,7 +99,6 @@ func limitsTable() string {
 				size(int(a.MaxOperatorBodyBytes))},
 		{"Total size of request and response bodies on a node",
 			size(int(a.MaxHeldBytes)) + "; the slowest clients are disconnected first"},
-		{"Concurrent requests on one HTTP/2 connection", thousands(a.MaxStreams)},
 		{"Event subscribers per node", thousands(n.Subscribers)},
 		{"Request line and headers", size(a.MaxHeaderBytes)},
 		{"Read timeout for the headers, for the whole request", fmt.Sprintf("%v, %v", a.ReadHeaderTimeout, a.ReadTimeout)},
