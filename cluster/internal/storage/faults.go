@@ -9,7 +9,7 @@ const (
 	OpDelete        WriteOp = "delete from the log"
 	OpState         WriteOp = "save the term and vote"
 	OpSnapshotWrite WriteOp = "write a snapshot"
-	OpSnapshotSync  WriteOp = "finish a snapshot"
+	OpSnapshotSync  WriteOp = "sync a snapshot"
 )
 
 // FaultInjector lets a test intercept disk writes. Both methods run as part of the write, so they can block (a hung

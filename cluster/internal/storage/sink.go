@@ -9,6 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// snapshotSyncBytes is how much of a snapshot may be unsynced, as with rdb-save-incremental-fsync in Redis. The log
+// shares the disk, and its syncs would wait for seconds behind one sync of a whole snapshot.
+const snapshotSyncBytes = 4 << 20
+
 // snapshotSink is one snapshot being written. Like every raft.SnapshotSink it is used by one goroutine.
 type snapshotSink struct {
 	raft.SnapshotSink
@@ -17,6 +21,7 @@ type snapshotSink struct {
 	covered logGrowth // the log's growth when the snapshot began
 	size    int64
 	allowed int64 // the size up to which the disk is known to have space
+	synced  int64 // the size at the latest sync
 
 	ended bool
 	err   error // result of the first Close or Cancel; raft closes the sink again and must get the same result
@@ -34,7 +39,20 @@ func (s *snapshotSink) Write(data []byte) (n int, err error) {
 	})
 	s.size += int64(n)
 	s.store.space.unfinishedBytes.Add(int64(n))
+	if err == nil && s.size-s.synced >= snapshotSyncBytes {
+		s.synced = s.size
+		err = s.store.watchdog.writeAllowingFailure(OpSnapshotSync, s.store.watchdog.timeout, s.syncFile)
+	}
 	return n, err
+}
+
+// syncFile syncs what has been written so far. raft.FileSnapshotSink does not expose its file.
+func (s *snapshotSink) syncFile() error {
+	file, err := os.OpenFile(filepath.Join(s.store.dir, s.ID()+tmpSuffix, stateFile), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(file.Sync(), file.Close())
 }
 
 // checkSpace returns an error unless the snapshot may grow by the given number of bytes.

@@ -24,6 +24,9 @@ const snapshotSyncTimeouts = 6
 // tmpSuffix marks a snapshot that raft.FileSnapshotStore has not finished.
 const tmpSuffix = ".tmp"
 
+// stateFile is the file in which raft.FileSnapshotStore keeps a snapshot's data.
+const stateFile = "state.bin"
+
 // snapshotStore wraps raft.FileSnapshotStore. It removes the files of failed attempts, since the likely cause is a full
 // disk. Errors are not fatal, but hangs are; see diskWriteWatchdog.writeAllowingFailure.
 type snapshotStore struct {

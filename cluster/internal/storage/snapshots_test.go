@@ -85,6 +85,24 @@ func TestSnapshots_FullDiskIsNotFatal(t *testing.T) {
 	}
 }
 
+func TestSnapshots_AreSyncedWhileTheyAreWritten(t *testing.T) {
+	t.Parallel()
+	s, disk, _, _ := onBadDisk(t, storage.LogStoreBoltDB)
+	defer closeStore(t, s)
+	sink := begin(t, s, 5, 1)
+	defer sink.Cancel()
+	if _, err := sink.Write(make([]byte, 4<<20)); err != nil {
+		t.Fatalf("the first 4 MiB: %v", err)
+	}
+	disk.set(storage.OpSnapshotSync, syscall.EIO, nil, nil)
+	if _, err := sink.Write(make([]byte, 3<<20)); err != nil {
+		t.Errorf("3 MiB more: got %v, want no sync", err)
+	}
+	if _, err := sink.Write(make([]byte, 1<<20)); !errors.Is(err, syscall.EIO) {
+		t.Errorf("4 MiB more: got %v, want the error of a sync", err)
+	}
+}
+
 func TestSnapshots_FailedCreateLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	s, disk, fatal, cfg := onBadDisk(t, storage.LogStoreBoltDB)
