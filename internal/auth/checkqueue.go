@@ -44,8 +44,8 @@ type PasswordCheckQueue struct {
 	unknown    int // running checks from unknown networks
 	maxWaiting int
 	waiting    fairqueue.Queue[any, *waiter]
-	busy       map[userAndSubnet]struct{} // with a running check
-	pending    map[string]int             // waiting and running checks, by user
+	busy       map[userAndSubnet]int // running checks and calls of Exclude; no zero values
+	pending    map[string]int        // waiting and running checks, by user
 	recent     recentLoginSubnets
 }
 
@@ -93,7 +93,7 @@ func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 	return &PasswordCheckQueue{
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
-		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]struct{}{}, pending: map[string]int{},
+		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]int{}, pending: map[string]int{},
 	}
 }
 
@@ -116,6 +116,20 @@ func (q *PasswordCheckQueue) Acquire(ctx context.Context, c Caller) (done func()
 	}
 }
 
+// Exclude makes further checks of c's user from c's subnet wait until end is called, as a running check does. It takes
+// no slot, so no other caller waits. end must be called once.
+func (q *PasswordCheckQueue) Exclude(c Caller) (end func()) {
+	key := userAndSubnetOf(c.Address, c.User)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.busy[key]++
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.endBusyLocked(key)
+	}
+}
+
 // CountFailure records that the credentials of c, which Acquire has admitted, were wrong or throttled.
 func (q *PasswordCheckQueue) CountFailure(c Caller) {
 	if !c.Known { // counted when it was admitted
@@ -126,12 +140,11 @@ func (q *PasswordCheckQueue) CountFailure(c Caller) {
 	q.recent.add(clientnet.Subnet(c.Address))
 }
 
-// HasRunningCheck reports whether a check for user from the subnet of address is running.
+// HasRunningCheck reports whether a check for user from the subnet of address is running, or excluded.
 func (q *PasswordCheckQueue) HasRunningCheck(address netip.Addr, user string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	_, busy := q.busy[userAndSubnetOf(address, user)]
-	return busy
+	return q.busy[userAndSubnetOf(address, user)] > 0
 }
 
 // WaiterCount returns the number of waiting callers.
@@ -194,8 +207,7 @@ func (q *PasswordCheckQueue) forgetLocked(w *waiter) {
 }
 
 func (q *PasswordCheckQueue) canRunLocked(w *waiter) bool {
-	_, busy := q.busy[w.userAndSubnet]
-	return !busy && q.free > 0 && (w.known || q.unknown < q.maxUnknown)
+	return q.busy[w.userAndSubnet] == 0 && q.free > 0 && (w.known || q.unknown < q.maxUnknown)
 }
 
 func (q *PasswordCheckQueue) admitLocked(w *waiter) {
@@ -204,7 +216,7 @@ func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 		q.unknown++
 		q.recent.add(w.subnet)
 	}
-	q.busy[w.userAndSubnet] = struct{}{}
+	q.busy[w.userAndSubnet]++
 	w.admitted <- true
 }
 
@@ -228,8 +240,16 @@ func (q *PasswordCheckQueue) release(w *waiter) {
 	if !w.known {
 		q.unknown--
 	}
-	delete(q.busy, w.userAndSubnet)
 	q.forgetLocked(w)
+	q.endBusyLocked(w.userAndSubnet)
+}
+
+// endBusyLocked undoes one count in busy, and admits the next waiters.
+func (q *PasswordCheckQueue) endBusyLocked(key userAndSubnet) {
+	q.busy[key]--
+	if q.busy[key] == 0 {
+		delete(q.busy, key)
+	}
 	for next := q.nextRunnableLocked(); next != nil; next = q.nextRunnableLocked() {
 		q.waiting.Serve(next)
 		q.admitLocked(next.Value)

@@ -1,8 +1,12 @@
 package access_test
 
 import (
+	"context"
+	"encoding/json"
+	"net/netip"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -37,5 +41,38 @@ func TestRequestLimit_HoldsUpOnlyThatUser(t *testing.T) {
 		}
 		first.Release()
 		list("ann", "GET", "")
+	})
+}
+
+// A login with a key and attributes waits for a request slot after its password check. Time is simulated.
+func TestRequestLimit_WaitingLoginsHoldUpNoPasswordCheck(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		ann := s.AddUser(t, "ann", accessPassword)
+		s.AddUser(t, "bob", accessPassword)
+		for range 2 { // all of her slots
+			ctx, _ := contract.WithRequestSlot(t.Context(), "POST")
+			_, err := s.ListSessions(ctx, contract.Call{Key: ann}, session.Filter{User: "ann"}, session.PageRequest{})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		logIn := func(ctx context.Context, subnet byte, key session.Key, l session.Login) error {
+			ctx, slot := contract.WithRequestSlot(ctx, "POST")
+			defer slot.Release()
+			l.Password = accessPassword
+			_, err := s.Login(ctx, contract.Call{Key: key, Address: netip.AddrFrom4([4]byte{10, 0, subnet, 1})}, l)
+			return err
+		}
+		withAttributes := session.Login{User: "ann", Attributes: session.Attributes{"a": json.RawMessage("1")}}
+		for subnet := range byte(32) {
+			go func() { _ = logIn(t.Context(), subnet, ann, withAttributes) }()
+			synctest.Wait()
+		}
+		began := time.Now()
+		if err := logIn(t.Context(), 200, session.Key{}, session.Login{User: "bob"}); err != nil || time.Since(began) > 0 {
+			t.Errorf("another user's login: got %v after %v, want success at once", err, time.Since(began))
+		}
 	})
 }

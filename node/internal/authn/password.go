@@ -91,17 +91,17 @@ func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (Passwor
 	if err != nil {
 		return PasswordResult{}, contract.AsError("wait in password queue", err)
 	}
+	defer done()
 	checked, err := pw.verifyCredentials(auth.WithCaller(ctx, caller), c)
 	if err != nil {
 		if !IsSecondFactorOutstanding(err) {
 			queue.CountFailure(caller)
 		}
-		done()
 		return PasswordResult{}, err
 	}
-	// A successful attempt counts toward the login throttle until the request refunds it. Hold the queue slot until then,
-	// or the next check would be counted on top of it.
-	context.AfterFunc(ctx, done)
+	// A successful attempt counts toward the login throttle until the request refunds it, so the user's next check must
+	// wait. Other callers must not: the user can make the rest of the request slow.
+	context.AfterFunc(ctx, queue.Exclude(caller))
 	return checked, nil
 }
 
