@@ -28,7 +28,8 @@ func upload(t *testing.T, version uint16, helloBytes, dataBytes int) (int64, err
 	defer listener.Close()
 	go func() {
 		names := slices.Repeat([]string{strings.Repeat("x", 99)}, helloBytes/100)
-		client, err := tls.Dial("tcp", tcp.Addr().String(), &tls.Config{RootCAs: pool, MaxVersion: version, NextProtos: names})
+		config := &tls.Config{RootCAs: pool, MaxVersion: version, NextProtos: names}
+		client, err := tls.Dial("tcp", tcp.Addr().String(), config)
 		if err != nil {
 			return // the server's error is the result
 		}
