@@ -3,6 +3,7 @@ package servicetest_test
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,14 @@ type storeWithClock struct {
 func (t storeWithClock) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
 	records, _, err := t.Store.Get(ctx, names...)
 	return records, t.now(), err
+}
+
+// Close lets the node close the store, which would otherwise reconnect until the process ends.
+func (t storeWithClock) Close() error {
+	if c, ok := t.Store.(io.Closer); ok {
+		return c.Close()
+	}
+	return nil
 }
 
 // lossyStore loses the response to every tenth write. Half of those writes succeed.

@@ -314,48 +314,53 @@ type carryOverCase struct {
 }
 
 func checkCarryOver(e *env, w carryOverCase) {
-	const logins, patches = 10, 10
+	const logins = 10
 	var present atomic.Pointer[session.IssuedSession]
 	first := e.trustedLogin(session.Login{User: "ada"})
 	present.Store(&first)
-	var made, patched atomic.Int64
-	going := func() bool {
-		return (made.Load() < logins || patched.Load() < patches) && e.Context().Err() == nil
-	}
+	var patched atomic.Int64
+	var patching sync.RWMutex // held for reading during a patch
+	ctx, stop := context.WithCancel(e.Context())
 	var work sync.WaitGroup
+	defer work.Wait()
+	defer stop()
 	requested, acknowledged := make([]int, w.patchers), make([]int, w.patchers) // the last value of each
 	for n := range w.patchers {
 		s, name := e.services[len(e.services)-1-n%len(e.services)], fmt.Sprint("n", n)
 		work.Go(func() {
-			for going() {
+			for ctx.Err() == nil {
 				requested[n] = acknowledged[n] + 1
-				switch err := w.change(s, e.asAdmin(*present.Load()),
-					patchOf(name, fmt.Sprint(requested[n]))); session.CodeOf(err) {
+				patching.RLock()
+				err := w.change(s, e.asAdmin(*present.Load()), patchOf(name, fmt.Sprint(requested[n])))
+				patching.RUnlock()
+				switch session.CodeOf(err) {
 				case "":
 					acknowledged[n]++
 					patched.Add(1)
-				case session.CodeUnauthenticated,
-					session.CodeOverloaded,
-					session.CodeUnavailable: // replaced meanwhile, or nothing was done
+				case session.CodeUnauthenticated, session.CodeOverloaded, session.CodeUnavailable:
+					// replaced meanwhile, or nothing was done
 				default:
 					e.Errorf("%s: patch: %v", w.how, err)
+					return
 				}
 			}
 		})
 	}
-	for going() {
-		next, err := e.s.Login(e.Context(), e.asAdmin(*present.Load()), session.Login{User: "ada", Trusted: true})
-		switch code := session.CodeOf(err); {
-		case err == nil:
-			present.Store(&next)
-			made.Add(1)
-		case code == session.CodeOverloaded, code == session.CodeUnavailable, w.blocksLogin && code == session.CodeConflict:
-		default:
-			e.Errorf("%s: log in: %v", w.how, err)
-			made.Add(logins) // stop all goroutines
+	// Either side could win the race every time. So each session is patched before it is replaced, and a login that has
+	// lost all its attempts is repeated without patches.
+	for range logins {
+		before := patched.Load()
+		testutil.Eventually(e, "a patch of the present session", func() bool { return patched.Load() > before })
+		next, err := replaceSession(e, *present.Load())
+		if w.blocksLogin && session.CodeOf(err) == session.CodeConflict {
+			patching.Lock()
+			next, err = replaceSession(e, *present.Load())
+			patching.Unlock()
 		}
-		pause(pollInterval)
+		e.ok(w.how+": log in", err)
+		present.Store(&next)
 	}
+	stop()
 	work.Wait()
 	c := e.wantValid("the last of all", *present.Load())
 	for n := range w.patchers {
@@ -371,9 +376,19 @@ func checkCarryOver(e *env, w carryOverCase) {
 				acknowledged[n],
 				name,
 				requested[n],
-				made.Load(),
+				logins,
 				got,
 			)
 		}
 	}
+}
+
+// replaceSession logs in with the key of old. It repeats a login that was rejected before it did anything.
+func replaceSession(e *env, old session.IssuedSession) (next session.IssuedSession, err error) {
+	testutil.Eventually(e, "an admitted login", func() bool {
+		next, err = e.s.Login(e.Context(), e.asAdmin(old), session.Login{User: "ada", Trusted: true})
+		code := session.CodeOf(err)
+		return code != session.CodeOverloaded && code != session.CodeUnavailable
+	})
+	return next, err
 }
