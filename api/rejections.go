@@ -1,24 +1,43 @@
 package api
 
 import (
+	"context"
 	"net/http"
+	"runtime"
+	"time"
 
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// paceRejection holds back a buffered response that tells its client to retry later, while the listener sends many of
-// them. It spares proxies and callers with a key: their connections may also carry the requests of other users.
+// maxProxiedRejectionDelay bounds the wait of a rejection for its turn. It equals the longest pause of a direct client.
+const maxProxiedRejectionDelay = time.Second
+
+// newRejectionTurns returns one turn for each processor: a single flow gets half of the slots.
+func newRejectionTurns() *fairqueue.Semaphore {
+	return fairqueue.NewSemaphore(2*runtime.GOMAXPROCS(0), "rejections")
+}
+
+// paceRejection holds back a buffered response that tells its client to retry later, so that a flood does not return at
+// once. The connections of callers with a key and of proxies also carry the requests of other users. So the former are
+// spared, and the latter wait only while other goroutines want the processors.
 func (rt *router) paceRejection(r *http.Request, code session.Code) {
 	if code != session.CodeThrottled && code != session.CodeOverloaded {
 		return
 	}
-	if r.Header[echo.HeaderAuthorization] != nil || rt.addresses.IsTrustedProxy(httpx.PeerAddr(r.RemoteAddr)) {
+	if r.Header[echo.HeaderAuthorization] != nil {
 		return
 	}
 	done := httpx.WaitForClient(r)
 	defer done()
-	rt.rejections.Pause(r.Context())
+	if !rt.addresses.IsTrustedProxy(httpx.PeerAddr(r.RemoteAddr)) {
+		rt.rejections.Pause(r.Context())
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), 2*maxProxiedRejectionDelay) // TakeTurn waits for half of it
+	defer cancel()
+	_ = rt.rejectionTurns.TakeTurn(ctx, "proxies", runtime.Gosched) // without a turn, the response is sent all the same
 }

@@ -36,13 +36,15 @@ type router struct {
 	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 
-	rejections fairqueue.RejectionPacer
+	rejections     fairqueue.RejectionPacer // of direct clients
+	rejectionTurns *fairqueue.Semaphore     // of proxies
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	c, forOperatorSocket := &s.config, kind == operatorSocket
 	h := &router{
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
+		rejectionTurns: newRejectionTurns(),
 	}
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{
