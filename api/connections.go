@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/tlslimit"
 )
 
 // maxOperatorConnections limits open connections on the operator socket, and on the admin listener. It equals
@@ -22,6 +24,21 @@ const stalledWrite = time.Second
 // slowRequest is how long a request may take before its connection counts as idle. To keep 4,096 connections in use
 // with faster ones, a client needs more requests a second than a node serves.
 const slowRequest = 250 * time.Millisecond
+
+// tlsListener is tls.NewListener with the limits of package tlslimit. The inner listener must have a connection limiter.
+type tlsListener struct {
+	net.Listener
+	config *tls.Config
+}
+
+// Accept implements net.Listener.
+func (l tlsListener) Accept() (net.Conn, error) {
+	raw, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return tlslimit.Server(raw, l.config, unwrapLimitedConn(raw).AwaitInputTurn), nil
+}
 
 // connContext lets the requests of a connection tell its limiter when they wait for the client. It also cancels them
 // at an eviction, which net/http does not notice once a pipelined request has arrived.

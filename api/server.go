@@ -20,7 +20,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/socket"
-	"github.com/hydrastore/hydrastore/internal/tlslimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -137,7 +136,7 @@ func (s *Server) serveTCP(server *http.Server, limiter *connlimit.Limiter, l net
 		l = withProxyProtocol(l, s.addresses, s.config.ReadHeaderTimeout)
 	}
 	if s.tls != nil {
-		l = tlslimit.NewListener(l, s.tls)
+		l = tlsListener{l, s.tls}
 	}
 	return ignoreServerClosed(server.Serve(l))
 }

@@ -46,7 +46,7 @@ type Limits struct {
 	// TLS says that connections begin with a TLS handshake. Until one is in use or pinned, each read waits for a turn.
 	TLS bool
 	// PaceInput makes a connection that is in use or pinned wait for a turn after each 16 KiB that it reads. Input can
-	// cost far more than its size suggests: a TLS record or a chunk may hold a single byte.
+	// cost far more than its size suggests: a chunk may hold a single byte.
 	PaceInput bool
 }
 

@@ -67,6 +67,12 @@ func (c *Conn) paceInput(n int) error {
 	if !c.limiter.limits.PaceInput || c.unpaced.Add(int64(n)) < pacedBytes {
 		return nil
 	}
+	return c.AwaitInputTurn()
+}
+
+// AwaitInputTurn waits for the turn of input that costs about as much as a TLS handshake. It returns net.ErrClosed if
+// the connection is closed.
+func (c *Conn) AwaitInputTurn() error {
 	c.unpaced.Store(0)
 	return c.awaitTurn(c.limiter.longTurns)
 }

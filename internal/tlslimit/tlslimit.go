@@ -1,9 +1,12 @@
-// Package tlslimit bounds the memory that a client can make a TLS server hold for its connection.
+// Package tlslimit bounds the memory and the uninterrupted computation that a client can cause with a TLS connection.
 //
 // crypto/tls collects a handshake message of up to 256 KiB, also after the handshake, and keeps that buffer until the
 // connection closes. It has no setting for the size. No limit on requests sees these bytes, and TLS 1.3 encrypts the
 // type of a record, so they cannot be counted on the socket either. The package therefore reads the buffer's capacity
 // by reflection. Its tests fail if a Go release changes that field.
+//
+// The cost of input depends on its number of records rather than on its size. The package counts their headers, which
+// are not encrypted, hands crypto/tls a few dozen records at a time at most, and waits for a turn in between.
 package tlslimit
 
 import (
@@ -20,10 +23,12 @@ const maxBufferBytes = 16 << 10
 // ErrHandshakeTooLarge fails the handshake or the next read of a client that has exceeded the limit.
 var ErrHandshakeTooLarge = errors.New("the client sent a TLS handshake message that needs more than 16 KiB")
 
-// Server is tls.Server with a limit on handshake messages. The result's NetConn is a wrapper, whose own NetConn method
-// returns raw.
-func Server(raw net.Conn, config *tls.Config) *tls.Conn {
-	limited := &conn{Conn: raw}
+// Server is tls.Server with these limits. The result's NetConn is a wrapper, whose own NetConn method returns raw.
+//
+// A read calls awaitTurn once eight or more records have begun since the last call, before they are decrypted. Its error
+// fails the read. nil takes no turns.
+func Server(raw net.Conn, config *tls.Config, awaitTurn func() error) *tls.Conn {
+	limited := &conn{Conn: raw, awaitTurn: awaitTurn}
 	secured := tls.Server(limited, config)
 	limited.handshakeBuffer = reflect.ValueOf(secured).Elem().FieldByName("hand")
 	return secured
@@ -33,6 +38,10 @@ func Server(raw net.Conn, config *tls.Config) *tls.Conn {
 type conn struct {
 	net.Conn
 	handshakeBuffer reflect.Value // a bytes.Buffer
+	awaitTurn       func() error  // nil = no turns
+
+	stream           recordCounter
+	recordsSinceTurn int
 }
 
 // NetConn returns the wrapped connection.
@@ -43,7 +52,16 @@ func (c *conn) Read(p []byte) (int, error) {
 	if c.bufferCapacity() > maxBufferBytes {
 		return 0, ErrHandshakeTooLarge
 	}
-	return c.Conn.Read(p)
+	n, err := c.Conn.Read(p[:min(len(p), c.stream.payloadLeft+readAheadBytes)])
+	c.recordsSinceTurn += c.stream.count(p[:n])
+	if c.awaitTurn == nil || c.recordsSinceTurn < recordsPerTurn {
+		return n, err
+	}
+	c.recordsSinceTurn = 0
+	if err := c.awaitTurn(); err != nil {
+		return 0, err
+	}
+	return n, err
 }
 
 // bufferCapacity returns 0 if the buffer does not have the expected form.
@@ -53,21 +71,4 @@ func (c *conn) bufferCapacity() int {
 		return 0
 	}
 	return buffer.Field(0).Cap()
-}
-
-// NewListener is tls.NewListener with the limit of Server.
-func NewListener(inner net.Listener, config *tls.Config) net.Listener { return listener{inner, config} }
-
-type listener struct {
-	net.Listener
-	config *tls.Config
-}
-
-// Accept implements net.Listener.
-func (l listener) Accept() (net.Conn, error) {
-	raw, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return Server(raw, l.config), nil
 }

@@ -1,6 +1,7 @@
 package tlslimit_test
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -13,47 +14,127 @@ import (
 	"github.com/hydrastore/hydrastore/internal/tlslimit"
 )
 
-// upload sends a ClientHello with about helloBytes of ALPN names and then dataBytes, and returns what the server read.
-func upload(t *testing.T, version uint16, helloBytes, dataBytes int) (int64, error) {
+// upload describes a client that sends data and closes its connection.
+type upload struct {
+	version    uint16       // the highest; 0 = the default
+	helloBytes int          // about that many bytes of ALPN names
+	writes     []int        // the sizes of its writes, which reach the socket together
+	awaitTurn  func() error // of the server
+}
+
+// heldConn holds back what is written while held is not nil.
+type heldConn struct {
+	net.Conn
+	held *bytes.Buffer
+}
+
+func (c *heldConn) Write(p []byte) (int, error) {
+	if c.held != nil {
+		return c.held.Write(p)
+	}
+	return c.Conn.Write(p)
+}
+
+// send leaves its errors to the server, which sees them too.
+func (u upload) send(raw net.Conn, config *tls.Config) {
+	defer raw.Close()
+	socket := &heldConn{Conn: raw}
+	client := tls.Client(socket, config)
+	if client.Handshake() != nil {
+		return
+	}
+	socket.held = new(bytes.Buffer)
+	for _, size := range u.writes {
+		_, _ = client.Write(make([]byte, size))
+	}
+	_, _ = socket.held.WriteTo(raw)
+	socket.held = nil
+	_ = client.CloseWrite()
+	_, _ = io.Copy(io.Discard, client)
+}
+
+// receive copies the data of the upload to w.
+func (u upload) receive(t *testing.T, w io.Writer) (int64, error) {
 	certFile, keyFile, pool := testutil.LoopbackCert(t)
 	certificate, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener := tlslimit.NewListener(tcp, &tls.Config{Certificates: []tls.Certificate{certificate}})
 	defer listener.Close()
-	go func() {
-		names := slices.Repeat([]string{strings.Repeat("x", 99)}, helloBytes/100)
-		config := &tls.Config{RootCAs: pool, MaxVersion: version, NextProtos: names}
-		client, err := tls.Dial("tcp", tcp.Addr().String(), config)
-		if err != nil {
-			return // the server's error is the result
-		}
-		defer client.Close()
-		if _, err := client.Write(make([]byte, dataBytes)); err == nil && client.CloseWrite() == nil {
-			_, _ = io.Copy(io.Discard, client)
-		}
-	}()
-	server, err := listener.Accept()
+	dialed, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
+	go u.send(dialed, &tls.Config{
+		RootCAs: pool, ServerName: "127.0.0.1", MaxVersion: u.version, DynamicRecordSizingDisabled: true,
+		NextProtos: slices.Repeat([]string{strings.Repeat("x", 99)}, u.helloBytes/100),
+	})
+	accepted, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := tlslimit.Server(accepted, &tls.Config{Certificates: []tls.Certificate{certificate}}, u.awaitTurn)
 	defer server.Close()
-	return io.Copy(io.Discard, server)
+	return io.Copy(w, server)
 }
 
 func TestServer_LimitsHandshakeMessagesButNotData(t *testing.T) {
 	t.Parallel()
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		if n, err := upload(t, version, 6<<10, 1<<20); n != 1<<20 || err != nil {
+		u := upload{version: version, helloBytes: 6 << 10, writes: []int{1 << 20}}
+		if n, err := u.receive(t, io.Discard); n != 1<<20 || err != nil {
 			t.Errorf("%s, 6 KiB: got %d bytes and %v, want all data", tls.VersionName(version), n, err)
 		}
-		if _, err := upload(t, version, 20<<10, 1); !errors.Is(err, tlslimit.ErrHandshakeTooLarge) {
+		u.helloBytes = 20 << 10
+		if _, err := u.receive(t, io.Discard); !errors.Is(err, tlslimit.ErrHandshakeTooLarge) {
 			t.Errorf("%s, 20 KiB: got %v, want %v", tls.VersionName(version), err, tlslimit.ErrHandshakeTooLarge)
 		}
+	}
+}
+
+// recordsPerTurn counts the writes to it, one for each record that was read, separately after each turn.
+type recordsPerTurn []int
+
+func (r *recordsPerTurn) takeTurn() error {
+	*r = append(*r, 0)
+	return nil
+}
+
+func (r *recordsPerTurn) Write(p []byte) (int, error) {
+	(*r)[len(*r)-1]++
+	return len(p), nil
+}
+
+func TestServer_TakesTurnsByRecords(t *testing.T) {
+	t.Parallel()
+	const full = 16 << 10
+	for name, writes := range map[string][]int{
+		"short": slices.Repeat([]int{20}, 1000),
+		"full":  slices.Repeat([]int{full}, 100),
+		// A full record enlarges the buffer into which crypto/tls reads.
+		"mixed": slices.Repeat(append([]int{full}, slices.Repeat([]int{20}, 200)...), 5),
+	} {
+		counted := &recordsPerTurn{0}
+		if _, err := (upload{writes: writes, awaitTurn: counted.takeTurn}).receive(t, counted); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if most := slices.Max(*counted); most > 40 {
+			t.Errorf("%s: got %d records in one turn, want at most 40", name, most)
+		}
+		if turns, limit := len(*counted)-1, len(writes)/8+1; turns > limit {
+			t.Errorf("%s: got %d turns, want at most %d", name, turns, limit)
+		}
+	}
+}
+
+func TestServer_FailsReadWithoutTurn(t *testing.T) {
+	t.Parallel()
+	u := upload{writes: slices.Repeat([]int{20}, 100), awaitTurn: func() error { return net.ErrClosed }}
+	if _, err := u.receive(t, io.Discard); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("got %v, want %v", err, net.ErrClosed)
 	}
 }

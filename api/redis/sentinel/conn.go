@@ -44,7 +44,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 		protocol: 2,
 	}
 	if s.tls != nil {
-		c.socket = tlslimit.Server(raw, s.tls)
+		c.socket = tlslimit.Server(raw, s.tls, raw.AwaitInputTurn)
 	}
 	c.out.To = c
 	return c

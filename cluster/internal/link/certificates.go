@@ -40,7 +40,8 @@ func openTLSProvider(cfg Config) (tlsProvider, error) {
 func (l *Link) tlsHandshake(ctx context.Context, conn net.Conn, isDialer bool) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.HandshakeTimeout)
 	defer cancel()
-	secured := tlslimit.Server(conn, l.certs.tlsConfig())
+	// Each read takes a turn until the peer has authenticated, and Raft's messages must take none.
+	secured := tlslimit.Server(conn, l.certs.tlsConfig(), nil)
 	if isDialer {
 		secured = tls.Client(conn, l.certs.tlsConfig())
 	}
