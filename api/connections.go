@@ -25,7 +25,7 @@ const stalledWrite = time.Second
 // with faster ones, a client needs more requests a second than a node serves.
 const slowRequest = 250 * time.Millisecond
 
-// tlsListener is tls.NewListener with the limits of package tlslimit. The inner listener must have a connection limiter.
+// tlsListener is tls.NewListener with the limits of package tlslimit. Its inner listener must have a limiter.
 type tlsListener struct {
 	net.Listener
 	config *tls.Config

@@ -25,8 +25,8 @@ var ErrHandshakeTooLarge = errors.New("the client sent a TLS handshake message t
 
 // Server is tls.Server with these limits. The result's NetConn is a wrapper, whose own NetConn method returns raw.
 //
-// A read calls awaitTurn once eight or more records have begun since the last call, before they are decrypted. Its error
-// fails the read. nil takes no turns.
+// A read calls awaitTurn once eight or more records have begun since the last call, before they are decrypted. Its
+// error fails the read. nil takes no turns.
 func Server(raw net.Conn, config *tls.Config, awaitTurn func() error) *tls.Conn {
 	limited := &conn{Conn: raw, awaitTurn: awaitTurn}
 	secured := tls.Server(limited, config)
