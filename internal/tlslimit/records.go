@@ -7,8 +7,8 @@ const (
 	headerBytes = 5
 	// readAheadBytes bounds what one read takes beyond the current record. That is at most 47 encrypted records.
 	readAheadBytes = 1 << 10
-	// recordsPerTurn keeps the work without a turn near that of a few short requests: the most expensive record, a
-	// KeyUpdate, takes some tens of microseconds for two key derivations and a reply.
+	// recordsPerTurn is small because every open connection can send that many records without a turn, and a record
+	// can cost key derivations and a reply.
 	recordsPerTurn = 8
 )
 
