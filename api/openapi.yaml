@@ -2072,8 +2072,9 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
     LoginConflict:
       description: |
-        `conflict`: the user was modified concurrently; log in again. `session_limit`: a limit rejects further sessions.
-        `field` names the limit (`cluster` is that of `/v1/limits`).
+        `conflict`: the user was modified concurrently, or the sealed attributes of the replaced session kept changing;
+        log in again. `session_limit`: a limit rejects further sessions. `field` names the limit (`cluster` is that of
+        `/v1/limits`).
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxProxiedRejectionDelay bounds the wait of a rejection for its turn. It equals the longest pause of a direct client.
-const maxProxiedRejectionDelay = time.Second
+// maxRejectionTurnWait bounds the wait of a rejection for its turn. It equals the longest pause of a direct client.
+const maxRejectionTurnWait = time.Second
 
 // newRejectionTurns returns one turn for each processor: a single flow gets half of the slots.
 func newRejectionTurns() *fairqueue.Semaphore {
@@ -22,22 +22,20 @@ func newRejectionTurns() *fairqueue.Semaphore {
 }
 
 // paceRejection holds back a buffered response that tells its client to retry later, so that a flood does not return at
-// once. The connections of callers with a key and of proxies also carry the requests of other users. So the former are
-// spared, and the latter wait only while other goroutines want the processors.
+// once. The connections of proxies and of callers with a key also carry the requests of other users, so they wait only
+// while other goroutines want the processors. They are not spared, because the key need not be valid.
 func (rt *router) paceRejection(r *http.Request, code session.Code) {
 	if code != session.CodeThrottled && code != session.CodeOverloaded {
 		return
 	}
-	if r.Header[echo.HeaderAuthorization] != nil {
-		return
-	}
 	done := httpx.WaitForClient(r)
 	defer done()
-	if !rt.addresses.IsTrustedProxy(httpx.PeerAddr(r.RemoteAddr)) {
+	isShared := r.Header[echo.HeaderAuthorization] != nil || rt.addresses.IsTrustedProxy(httpx.PeerAddr(r.RemoteAddr))
+	if !isShared {
 		rt.rejections.Pause(r.Context())
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), 2*maxProxiedRejectionDelay) // TakeTurn waits for half of it
+	ctx, cancel := context.WithTimeout(r.Context(), 2*maxRejectionTurnWait) // TakeTurn waits for half of it
 	defer cancel()
-	_ = rt.rejectionTurns.TakeTurn(ctx, "proxies", runtime.Gosched) // without a turn, the response is sent all the same
+	_ = rt.rejectionTurns.TakeTurn(ctx, "shared", rt.server.yield) // without a turn, the response is sent all the same
 }

@@ -36,8 +36,8 @@ type router struct {
 	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 
-	rejections     fairqueue.RejectionPacer // of direct clients
-	rejectionTurns *fairqueue.Semaphore     // of proxies
+	rejections     fairqueue.RejectionPacer // of direct clients without a key
+	rejectionTurns *fairqueue.Semaphore     // of proxies and callers with a key
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {

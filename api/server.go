@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,7 @@ type Server struct {
 	connections  *connlimit.Limiter // of the public listeners
 	proxyWarning untrustedProxyWarning
 	handshakes   handshake.Monitor
+	yield        func() // runtime.Gosched
 
 	public, operator             http.Handler
 	publicServer, operatorServer *http.Server
@@ -56,7 +58,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	}
 	s := &Server{
 		config: config.withDefaults(), service: service,
-		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies,
+		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies, yield: runtime.Gosched,
 	}
 	s.proxyWarning.started = time.Now()
 	var err error
