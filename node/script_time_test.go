@@ -1,13 +1,16 @@
 package node_test
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
@@ -28,7 +31,11 @@ type scriptLoad struct {
 	connections, requests int
 }
 
-// run returns the sum of the scripts' replies.
+// maxShedScripts bounds how often one connection sends a script again.
+const maxShedScripts = 120
+
+// run returns the sum of the scripts' replies. A busy machine sheds some of the scripts, which are then sent again. The
+// callers count the scripts' effects, so they notice a shed script that was executed.
 func (l scriptLoad) run(t *testing.T, connect func(node int) contract.Keyspace, evalArgs ...string) int64 {
 	t.Helper()
 	eval := contract.Transaction{Commands: []contract.Command{{Name: "eval", Args: evalArgs}}}
@@ -39,8 +46,14 @@ func (l scriptLoad) run(t *testing.T, connect func(node int) contract.Keyspace, 
 		conn := connect(i % 3)
 		clients.Go(func() {
 			<-start
+			shed := 0
 			for pipeline := slices.Repeat([]contract.Transaction{eval}, l.requests); len(pipeline) > 0; {
 				for _, r := range conn.Exec(t.Context(), pipeline) {
+					if errors.Is(r.Err, fairqueue.ErrShed) && shed < maxShedScripts {
+						shed++
+						time.Sleep(time.Second) // a client's backoff
+						break
+					}
 					if r.Err != nil || r.Replies[0].Kind == keyspace.KindError {
 						t.Errorf("%s: got %+v", l.name, r)
 						return
