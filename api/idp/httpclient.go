@@ -17,6 +17,8 @@ const (
 	// responseTTL is how long a response is cached. Any client can send tokens with unknown key IDs, and each would
 	// otherwise cause a request to the provider.
 	responseTTL = 5 * time.Second
+	// maxCachedURLs bounds the cache of a provider whose URLs change. The cache is cleared when full.
+	maxCachedURLs = 8
 )
 
 // bufferedResponse is a complete response of a provider, or the failure to get one.
@@ -88,13 +90,17 @@ type cachingTransport struct {
 	now       func() time.Time
 
 	mu      sync.Mutex
-	cache   map[string]cachedResponse // by URL; two entries unless the provider changes its URLs
-	lastErr error                     // of the last fetch
+	cache   map[string]*cachedResponse // by URL; two entries unless the provider changes its URLs
+	lastErr error                      // of the last fetch
 }
 
+// cachedResponse is the latest response for one URL.
 type cachedResponse struct {
-	bufferedResponse
-	at time.Time
+	// mu is held during a fetch, which Config.Timeout bounds. So all concurrent requests share one fetch, and leave the
+	// other connections to token requests.
+	mu       sync.Mutex
+	response bufferedResponse
+	expiry   time.Time // zero before the first fetch
 }
 
 // lastFetchError returns the error of the last fetch, or nil.
@@ -104,21 +110,34 @@ func (t *cachingTransport) lastFetchError() error {
 	return t.lastErr
 }
 
+func (t *cachingTransport) setLastFetchError(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastErr = err
+}
+
 // RoundTrip implements http.RoundTripper.
 func (t *cachingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	at := r.URL.String()
+	cached := t.entry(r.URL.String())
+	cached.mu.Lock()
+	defer cached.mu.Unlock()
+	if !t.now().Before(cached.expiry) {
+		cached.response = t.transport.fetch(r)
+		cached.expiry = t.now().Add(responseTTL)
+		t.setLastFetchError(cached.response.err)
+	}
+	return cached.response.toHTTP(r)
+}
+
+// entry returns the cache entry of a URL, which it creates if necessary.
+func (t *cachingTransport) entry(url string) *cachedResponse {
 	t.mu.Lock()
-	cached, known := t.cache[at]
-	t.mu.Unlock()
-	if !known || t.now().Sub(cached.at) >= responseTTL {
-		cached.bufferedResponse = t.transport.fetch(r)
-		cached.at = t.now()
-		t.mu.Lock()
-		if len(t.cache) > 8 { // the URLs have changed often
+	defer t.mu.Unlock()
+	if t.cache[url] == nil {
+		if len(t.cache) >= maxCachedURLs {
 			clear(t.cache)
 		}
-		t.cache[at], t.lastErr = cached, cached.err
-		t.mu.Unlock()
+		t.cache[url] = &cachedResponse{}
 	}
-	return cached.toHTTP(r)
+	return t.cache[url]
 }

@@ -316,3 +316,39 @@ func TestLogin_ForgedCodesLeaveConnectionsForOthers(t *testing.T) {
 		t.Errorf("one subnet holds %d requests at the provider, want %d", got, share)
 	}
 }
+
+func TestLogin_ConcurrentStartsShareOneDiscovery(t *testing.T) {
+	t.Parallel()
+	const flood = 100
+	f := newFixture(t)
+	now := time.Now()
+	f.config.Now = func() time.Time { return now }
+	f.nodes = []http.Handler{f.newNode(f.config)}
+	var started, fetches atomic.Int64
+	release := make(chan struct{})
+	f.provider.Change(func(b *idptest.Behaviour) {
+		b.BeforeResponse = func(*http.Request) {
+			fetches.Add(1)
+			<-release
+		}
+	})
+	var requests sync.WaitGroup
+	for range flood {
+		requests.Go(func() {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, site+sitePath, nil)
+			r.Header.Set("Origin", site)
+			w := httptest.NewRecorder()
+			started.Add(1)
+			f.nodes[0].ServeHTTP(w, r)
+			if w.Header().Get("Set-Cookie") == "" {
+				t.Errorf("got %d without the cookie of an attempt", w.Code)
+			}
+		})
+	}
+	testutil.Eventually(t, "the requests to start", func() bool { return started.Load() == flood && fetches.Load() > 0 })
+	close(release)
+	requests.Wait()
+	if got := fetches.Load(); got != 1 {
+		t.Errorf("the provider got %d requests, want 1", got)
+	}
+}

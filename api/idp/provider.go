@@ -87,7 +87,7 @@ func New(ctx context.Context, c Config) (*Providers, error) {
 
 func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	transport := newBoundedTransport(*c)
-	documents := &cachingTransport{transport: transport, now: c.Now, cache: map[string]cachedResponse{}}
+	documents := &cachingTransport{transport: transport, now: c.Now, cache: map[string]*cachedResponse{}}
 	ctx = oidc.ClientContext(ctx, &http.Client{Transport: documents, Timeout: c.Timeout})
 	return &provider{
 		issuer: issuer, config: c, documents: documents, transport: transport,
