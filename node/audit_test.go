@@ -416,9 +416,10 @@ func TestAudit_RateLimitsFailedLogins(t *testing.T) {
 // directoryOfAda knows one user.
 type directoryOfAda struct{}
 
-func (directoryOfAda) Name() string      { return "directory" }
-func (directoryOfAda) GrantsRoles() bool { return false }
-func (directoryOfAda) Close()            {}
+func (directoryOfAda) Name() string        { return "directory" }
+func (directoryOfAda) GrantsRoles() bool   { return false }
+func (directoryOfAda) MaxConcurrency() int { return 8 }
+func (directoryOfAda) Close()              {}
 
 func (directoryOfAda) Authenticate(_ context.Context, user, password string) (auth.GrantedPermissions, error) {
 	if user != "ada" || password != "right" {

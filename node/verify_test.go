@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 type fakeDirectory struct {
 	calls       atomic.Int32
 	down        atomic.Bool
+	wrong       func() error // the result of a wrong password; nil = auth.ErrRejected
 	policies    []string
 	roles       []session.Role
 	duringLogin func(user string) // called during a successful login
@@ -34,6 +36,8 @@ func (o *fakeDirectory) Authenticate(_ context.Context, user, password string) (
 	switch {
 	case o.down.Load():
 		return auth.GrantedPermissions{}, errors.New("the directory is down")
+	case password != "office "+user && o.wrong != nil:
+		return auth.GrantedPermissions{}, o.wrong()
 	case password != "office "+user:
 		return auth.GrantedPermissions{}, auth.ErrRejected
 	}
@@ -88,6 +92,47 @@ func TestDirectory_UsersNeedNoAccount(t *testing.T) {
 		t.Errorf("without the directory: got %v", err)
 	}
 	c.admin(1) // local users do not need it
+}
+
+// A directory that delays its rejections beyond the timeout must not allow unlimited guesses.
+func TestDirectory_ThrottleCountsTimeouts(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		config.Authenticators = []auth.Authenticator{&fakeDirectory{wrong: func() error { return auth.ErrTimedOut }}}
+		config.Throttle = node.Throttle{Window: time.Hour, PerUser: 3, PerAddress: 100, PerNode: 16}
+	})
+	for range 3 {
+		c.wantTry(0, "zoe", "a guess", "192.0.2.7", session.CodeUnavailable)
+	}
+	c.wantTry(0, "zoe", "a guess", "192.0.2.7", session.CodeThrottled)
+}
+
+func TestDirectory_GuessesLeaveConnectionsForKnownNetworks(t *testing.T) {
+	t.Parallel()
+	const flood, share = 40, 6 // three quarters of the directory's concurrency
+	var held atomic.Int64
+	release := make(chan struct{})
+	c := startWithDirectory(t, 1, &fakeDirectory{wrong: func() error {
+		held.Add(1)
+		<-release
+		return auth.ErrRejected
+	}})
+	c.wantTry(0, "zoe", "office zoe", "192.0.2.1", "")
+	var guesses sync.WaitGroup
+	defer guesses.Wait()
+	defer close(release)
+	for i := range flood {
+		guesses.Go(func() {
+			if code, _ := c.try(0, "ann", "a guess", fmt.Sprintf("10.0.%d.1", i)); code == "" {
+				t.Error("a guess was accepted")
+			}
+		})
+	}
+	testutil.Eventually(t, "the guesses to arrive", func() bool { return held.Load() >= share })
+	c.wantTry(0, "zoe", "office zoe", "192.0.2.1", "")
+	if got := held.Load(); got != share {
+		t.Errorf("guesses hold %d connections of the directory, want %d", got, share)
+	}
 }
 
 // While one directory is down, attempts that another one rejected count. Attempts that none could check do not.
@@ -403,7 +448,8 @@ func TestUsers_LastAdminRemains(t *testing.T) {
 	}
 }
 
-func (o *fakeDirectory) GrantsRoles() bool { return len(o.roles) > 0 }
+func (o *fakeDirectory) GrantsRoles() bool   { return len(o.roles) > 0 }
+func (o *fakeDirectory) MaxConcurrency() int { return 8 }
 
 // The directory reveals a user's roles only with the password, so any user without an account may be an admin.
 func TestDirectory_ServiceCannotLogInPossibleAdmin(t *testing.T) {

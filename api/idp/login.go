@@ -21,7 +21,6 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
-	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -204,12 +203,15 @@ func (c *Client) Finish(
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
 	defer cancel()
-	release, err := c.provider.redemptions.Acquire(ctx, clientnet.Subnet(r.Call.Address).String())
+	release, err := c.provider.redemptions.acquire(ctx, r.Call.Address)
 	if err != nil {
 		return login, a.returnTo, c.reportUnavailable(err)
 	}
 	defer release()
 	auth, err := c.redeemCode(ctx, a, query.Get("code"))
+	if err != nil {
+		c.provider.redemptions.countFailure(r.Call.Address)
+	}
 	switch {
 	case errors.Is(err, errCodeRefused):
 		return login, a.returnTo, errExpired()

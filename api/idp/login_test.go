@@ -1,6 +1,7 @@
 package idp_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -285,35 +286,47 @@ func TestConsole_RequiresMappedRole(t *testing.T) {
 func TestLogin_ForgedCodesLeaveConnectionsForOthers(t *testing.T) {
 	t.Parallel()
 	const flood, share = 100, 16
-	f := newFixture(t)
-	f.nodes = f.nodes[:1]
-	attacker := f.browser()
-	callback := site + sitePath + "?code=forged&state=" + attacker.start(sitePath, "").Get("state")
-	var held atomic.Int64
-	release := make(chan struct{})
-	f.provider.Change(func(b *idptest.Behaviour) {
-		b.BeforeResponse = func(r *http.Request) {
-			if r.FormValue("code") == "forged" {
-				held.Add(1)
-				<-release
+	for name, test := range map[string]struct{ subnets, earlierFailures int }{
+		"one subnet": {subnets: 1}, "many subnets": {subnets: flood, earlierFailures: flood},
+	} {
+		f := newFixture(t)
+		f.nodes = f.nodes[:1]
+		attacker := f.browser()
+		callback := site + sitePath + "?code=forged&state=" + attacker.start(sitePath, "").Get("state")
+		sendForgedCode := func(i int) {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, callback, nil)
+			r.RemoteAddr = fmt.Sprintf("10.0.%d.9:1", i%test.subnets)
+			for name, value := range attacker.cookies {
+				r.AddCookie(&http.Cookie{Name: name, Value: value})
 			}
+			f.nodes[0].ServeHTTP(httptest.NewRecorder(), r)
 		}
-	})
-	var requests sync.WaitGroup
-	defer requests.Wait()
-	defer close(release)
-	for range flood {
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, callback, nil)
-		r.RemoteAddr = "203.0.113.9:1"
-		for name, value := range attacker.cookies {
-			r.AddCookie(&http.Cookie{Name: name, Value: value})
+		for i := range test.earlierFailures {
+			sendForgedCode(i)
 		}
-		requests.Go(func() { f.nodes[0].ServeHTTP(httptest.NewRecorder(), r) })
-	}
-	testutil.Eventually(t, "the forged codes to arrive", func() bool { return held.Load() >= share })
-	f.browser().logIn()
-	if got := held.Load(); got != share {
-		t.Errorf("one subnet holds %d requests at the provider, want %d", got, share)
+		var held atomic.Int64
+		release := make(chan struct{})
+		f.provider.Change(func(b *idptest.Behaviour) {
+			b.BeforeResponse = func(r *http.Request) {
+				if r.FormValue("code") == "forged" {
+					held.Add(1)
+					<-release
+				}
+			}
+		})
+		var requests sync.WaitGroup
+		t.Cleanup(func() {
+			close(release)
+			requests.Wait()
+		})
+		for i := range flood {
+			requests.Go(func() { sendForgedCode(i) })
+		}
+		testutil.Eventually(t, "the forged codes to arrive", func() bool { return held.Load() >= share })
+		f.browser().logIn()
+		if got := held.Load(); got != share {
+			t.Errorf("%s: forged codes hold %d requests at the provider, want %d", name, got, share)
+		}
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
 
@@ -39,13 +38,11 @@ type provider struct {
 	clients []Issuer
 	config  *Config
 	// discover fetches the discovery document under the node's context.
-	discover  func() (*oidc.Provider, error)
-	documents *cachingTransport
-	transport boundedTransport
-	uncached  *http.Client // for requests that carry credentials. Their contexts need a deadline
-	// redemptions shares the requests for authorization codes between subnets, because any client can cause them. It
-	// leaves half of the connections to revalidation.
-	redemptions *fairqueue.Semaphore
+	discover    func() (*oidc.Provider, error)
+	documents   *cachingTransport
+	transport   boundedTransport
+	uncached    *http.Client // for requests that carry credentials. Their contexts need a deadline
+	redemptions *redemptionQueue
 	warnings    loglimit.Limiter
 
 	mu           sync.Mutex // held during discovery, which Config.Timeout bounds
@@ -91,7 +88,7 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	ctx = oidc.ClientContext(ctx, &http.Client{Transport: documents, Timeout: c.Timeout})
 	return &provider{
 		issuer: issuer, config: c, documents: documents, transport: transport,
-		redemptions: fairqueue.NewSemaphore(maxConnections/2, "logins at the identity provider"),
+		redemptions: newRedemptionQueue(),
 		discover:    func() (*oidc.Provider, error) { return oidc.NewProvider(ctx, issuer) },
 		uncached: &http.Client{
 			Transport:     transport,

@@ -27,9 +27,10 @@ func TestForbidden_NamesUserAndOffersLogout(t *testing.T) {
 // fakeDirectory accepts every login, and reports its groups for ten minutes.
 type fakeDirectory struct{ groups []string }
 
-func (*fakeDirectory) Name() string      { return "office" }
-func (*fakeDirectory) Close()            {}
-func (*fakeDirectory) GrantsRoles() bool { return false }
+func (*fakeDirectory) Name() string        { return "office" }
+func (*fakeDirectory) Close()              {}
+func (*fakeDirectory) GrantsRoles() bool   { return false }
+func (*fakeDirectory) MaxConcurrency() int { return 8 }
 
 func (d *fakeDirectory) Authenticate(context.Context, string, string) (auth.GrantedPermissions, error) {
 	info := session.UserInfo{Email: "zoe@example.org", Groups: d.groups}

@@ -30,8 +30,10 @@ type Authenticator interface {
 	Name() string
 	// Authenticate checks a case-folded user name and a non-empty password. It returns soon after ctx is done. It returns
 	// ErrRejected if the user is unknown or not allowed, or the password is wrong. Any other error means that the check
-	// could not be completed.
+	// could not be completed; it wraps ErrTimedOut if the external system may have checked the password.
 	Authenticate(ctx context.Context, user, password string) (GrantedPermissions, error)
+	// MaxConcurrency returns how many calls of Authenticate can run without waiting for each other, at least 1.
+	MaxConcurrency() int
 	// GrantsRoles reports whether Authenticate can grant a role other than session.RoleUser.
 	GrantsRoles() bool
 	// Close releases idle resources. Calls in progress run to completion.
@@ -44,14 +46,18 @@ var ErrRejected = errors.New("user or password rejected")
 // ErrNotAllowed is ErrRejected for a user who is in none of the allowed groups.
 var ErrNotAllowed = fmt.Errorf("%w: the user is in no allowed group", ErrRejected)
 
+// ErrTimedOut means that an external system received a request and did not respond in time. Some systems delay their
+// response to a wrong password, so the timeout can reveal that a guess was wrong.
+var ErrTimedOut = errors.New("the request timed out")
+
 // DefaultConfirmationLifetime is a working day.
 const DefaultConfirmationLifetime = 8 * time.Hour
 
 // Result is the result of AuthenticatorChain.Authenticate.
 type Result struct {
 	GrantedPermissions
-	// Checked is true if the password was actually verified, so that the response tells an attacker whether a guess was
-	// right. It is valid even if an error is returned.
+	// Checked is true if the password may have been verified, so that the response can tell an attacker whether a guess
+	// was right. It is valid even if an error is returned.
 	Checked bool
 	// External is true if an external authenticator accepted the login.
 	External bool
@@ -131,6 +137,7 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 		default:
 			c.observe(a.Name(), OutcomeUnavailable, err)
 			unavailable = errors.Join(unavailable, err)
+			checked = checked || errors.Is(err, ErrTimedOut)
 		}
 	}
 	if unavailable != nil {

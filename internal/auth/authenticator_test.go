@@ -122,4 +122,5 @@ func TestHasher_Outdated(t *testing.T) {
 	}
 }
 
-func (*fakeAuthenticator) GrantsRoles() bool { return false }
+func (*fakeAuthenticator) GrantsRoles() bool   { return false }
+func (*fakeAuthenticator) MaxConcurrency() int { return 8 }

@@ -46,7 +46,7 @@ type PasswordCheckQueue struct {
 	waiting    fairqueue.Queue[any, *waiter]
 	busy       map[userAndSubnet]int // running checks and calls of Exclude; no zero values
 	pending    map[string]int        // waiting and running checks, by user
-	recent     recentLoginSubnets
+	recent     fairqueue.RecentAttempts
 }
 
 // Caller identifies the client of a password check.
@@ -137,7 +137,7 @@ func (q *PasswordCheckQueue) CountFailure(c Caller) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.recent.add(clientnet.Subnet(c.Address))
+	q.recent.Add(clientnet.Subnet(c.Address))
 }
 
 // HasRunningCheck reports whether a check for user from the subnet of address is running, or excluded.
@@ -163,7 +163,7 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 		q.admitLocked(w)
 		return
 	}
-	tier := q.recent.tier(w.subnet)
+	tier := q.recent.Tier(w.subnet)
 	path, cost := q.pathLocked(w, tier), checkCost<<tier
 	// Known callers get more than the equal share that the queue's estimate assumes, and only the count limits them.
 	if !w.known && !q.waiting.Admits(ctx, path, cost) {
@@ -193,7 +193,7 @@ func (q *PasswordCheckQueue) pathLocked(w *waiter, tier int) []any {
 
 // rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.
 func (q *PasswordCheckQueue) rejectLocked(w *waiter) {
-	q.recent.add(w.subnet)
+	q.recent.Add(w.subnet)
 	q.forgetLocked(w)
 	w.admitted <- false
 }
@@ -214,7 +214,7 @@ func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 	q.free--
 	if !w.known {
 		q.unknown++
-		q.recent.add(w.subnet)
+		q.recent.Add(w.subnet)
 	}
 	q.busy[w.userAndSubnet]++
 	w.admitted <- true
@@ -227,7 +227,7 @@ func (q *PasswordCheckQueue) dequeue(w *waiter) bool {
 	if w.item == nil || !q.waiting.Remove(w.item) {
 		return false
 	}
-	q.recent.add(w.subnet)
+	q.recent.Add(w.subnet)
 	q.forgetLocked(w)
 	return true
 }

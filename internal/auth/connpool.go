@@ -154,7 +154,7 @@ func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error
 	case !noResponse:
 		return err
 	case !inTime:
-		return fmt.Errorf("%w: %w", errNoResponse, context.Cause(ctx))
+		return fmt.Errorf("%w: %w: %w", errNoResponse, ErrTimedOut, context.Cause(ctx))
 	}
 	return fmt.Errorf("%w: %w", errNoResponse, err)
 }

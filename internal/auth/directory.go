@@ -169,6 +169,9 @@ func isServerURL(u *url.URL) bool {
 // Name implements Authenticator.
 func (d *Directory) Name() string { return string(d.config.Kind) }
 
+// MaxConcurrency implements Authenticator.
+func (d *Directory) MaxConcurrency() int { return d.config.MaxConnections }
+
 // GrantsRoles implements Authenticator.
 func (d *Directory) GrantsRoles() bool {
 	return slices.ContainsFunc(d.config.GroupRoles, func(r GroupRole) bool { return r.Role != session.RoleUser })

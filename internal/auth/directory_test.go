@@ -434,6 +434,9 @@ func TestDirectory_Timeout(t *testing.T) {
 		if took := time.Since(begin); outcome(err) != "unknown" || took > late {
 			t.Errorf("%s: got %s (%v) after %v", name, outcome(err), err, took)
 		}
+		if wasSent := !strings.Contains(name, "TLS"); errors.Is(err, auth.ErrTimedOut) != wasSent {
+			t.Errorf("%s: got %v, want ErrTimedOut only if the password was sent", name, err)
+		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := d.Authenticate(ctx, "ada", "x"); outcome(err) != "unknown" {

@@ -80,12 +80,15 @@ func (t LoginThrottle) ThrottledError(byUser bool, wait time.Duration) *session.
 // lets the next attempts be written to the log while the CPUs hash the current ones.
 const checksPerHash = 4
 
-// directoryChecks is the number of concurrent directory logins. They wait rather than compute, and have their own queue
-// so that a slow directory does not delay other logins.
-const directoryChecks = 64
-
-// NewPasswordCheckQueues returns the queues for local password checks and for directory checks.
-func (t LoginThrottle) NewPasswordCheckQueues(h *Hasher) (local, remote *PasswordCheckQueue) {
-	return NewPasswordCheckQueue(checksPerHash*h.MaxConcurrency(), t.PerNode), NewPasswordCheckQueue(directoryChecks,
-		t.PerNode)
+// NewPasswordCheckQueues returns the queues for local password checks and for directory checks, which are separate so
+// that a slow directory does not delay other logins. The latter admits only as many checks as the authenticators can
+// run, because their own queues are not fair.
+func (t LoginThrottle) NewPasswordCheckQueues(h *Hasher, external []Authenticator) (local, remote *PasswordCheckQueue) {
+	remoteChecks := 0
+	for _, a := range external {
+		remoteChecks += a.MaxConcurrency()
+	}
+	local = NewPasswordCheckQueue(checksPerHash*h.MaxConcurrency(), t.PerNode)
+	remote = NewPasswordCheckQueue(remoteChecks, t.PerNode)
+	return local, remote
 }

@@ -25,9 +25,10 @@ const factorPassword = "correct horse battery staple"
 // adminDirectory accepts factorPassword for every user, and grants role admin.
 type adminDirectory struct{}
 
-func (adminDirectory) Name() string      { return "directory" }
-func (adminDirectory) GrantsRoles() bool { return true }
-func (adminDirectory) Close()            {}
+func (adminDirectory) Name() string        { return "directory" }
+func (adminDirectory) GrantsRoles() bool   { return true }
+func (adminDirectory) MaxConcurrency() int { return 8 }
+func (adminDirectory) Close()              {}
 
 func (adminDirectory) Authenticate(_ context.Context, _, password string) (auth.GrantedPermissions, error) {
 	if password != factorPassword {

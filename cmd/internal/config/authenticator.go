@@ -97,7 +97,8 @@ func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 			value: durationRangeParser(100*time.Millisecond, time.Minute).bindTo(&d.Timeout),
 			Help:  "Total time that one login may wait for the directory. Must be less than `limits.request_timeout`."},
 		{Key: section + "max_connections", Default: "8", value: intRangeParser(1, 1000).bindTo(&d.MaxConnections),
-			Help: "Size of the connection pool, and so the maximum number of concurrent logins."},
+			Help: "Size of the connection pool, and so the maximum number of concurrent logins. " +
+				"Clients on networks without an earlier login get three quarters of them."},
 	}
 }
 

@@ -57,7 +57,7 @@ func NewPasswords(c Config) *Passwords {
 		throttle: NewThrottle(c), challenges: NewChallenges(c), factors: NewSecondFactors(c),
 		hasher: c.Hasher, authenticators: c.Authenticators, logger: c.Logger, metrics: newMetrics(c.Authenticators),
 	}
-	pw.localChecks, pw.remoteChecks = c.Limits.NewPasswordCheckQueues(c.Hasher)
+	pw.localChecks, pw.remoteChecks = c.Limits.NewPasswordCheckQueues(c.Hasher, c.Authenticators)
 	pw.chain = auth.NewAuthenticatorChain(c.Hasher, c.Authenticators, pw.recordAuthentication)
 	if c.ReportFailures {
 		pw.failures = newFailureReporter(c.Core, c.Monotonic, c.Logger)
