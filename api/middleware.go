@@ -59,7 +59,7 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 		c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
 	}
 	if r := c.Request(); !isCheck(r.Method, c.Path()) {
-		ctx, slot := contract.WithRequestSlot(r.Context(), r.Method)
+		ctx, slot := contract.WithRequestSlot(r.Context(), requestKind(r.Method))
 		defer slot.Release()
 		c.SetRequest(r.WithContext(ctx))
 	}
@@ -72,6 +72,14 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 	}
 	rt.logAndCountRequest(c, id, code, time.Since(started))
 	return code
+}
+
+// requestKind returns the kind of request slot for a method. HEAD does the work of GET.
+func requestKind(method string) string {
+	if method == http.MethodHead {
+		return http.MethodGet
+	}
+	return method
 }
 
 // isCheck reports whether a request only checks a session. Checks are cheap, and one page view can cause many at once.

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -173,5 +175,21 @@ func TestMetrics(t *testing.T) {
 		if strings.Contains(string(body), never) {
 			t.Errorf("a client has made a series of %s", never)
 		}
+	}
+}
+
+func TestRequestSlot_HeadCountsAsGet(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	var got string
+	h.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
+		return contract.TakeRequestSlot(ctx, func(kind string) (func(), error) {
+			got = kind
+			return func() {}, nil
+		})
+	})
+	h.do(request{method: "HEAD", target: "/v1/cluster", key: h.admin})
+	if got != "GET" {
+		t.Errorf("HEAD takes a slot of the kind %q, want GET", got)
 	}
 }

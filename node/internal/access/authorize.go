@@ -22,7 +22,8 @@ type Authorizer struct {
 	passwords *authn.Passwords
 	throttle  *authn.Throttle
 
-	userRequests *fairqueue.Semaphore
+	userRequests   *fairqueue.Semaphore
+	userRejections fairqueue.RejectionPacer // of requests that got no slot
 }
 
 // Config holds the dependencies of an Authorizer. All fields are required.

@@ -24,6 +24,7 @@ func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRec
 		release, err := a.userRequests.Acquire(ctx, kind+" "+cmp.Or(caller.User, caller.ID.String()))
 		if err != nil {
 			a.core.CountShed(fsm.KeyOwner{Name: caller.User})
+			a.userRejections.Pause(ctx) // or a flood returns at once, and each of its requests waits for a read index
 		}
 		return release, err
 	})

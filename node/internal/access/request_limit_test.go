@@ -3,7 +3,10 @@ package access_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/netip"
+	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,6 +76,38 @@ func TestRequestLimit_WaitingLoginsHoldUpNoPasswordCheck(t *testing.T) {
 		began := time.Now()
 		if err := logIn(t.Context(), 200, session.Key{}, session.Login{User: "bob"}); err != nil || time.Since(began) > 0 {
 			t.Errorf("another user's login: got %v after %v, want success at once", err, time.Since(began))
+		}
+	})
+}
+
+// The requests of a flood must not all return at once. Time is simulated.
+func TestRequestLimit_PacesRejections(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		ann := contract.Call{Key: s.AddUser(t, "ann", accessPassword)}
+		list := func() error { // keeps its slot
+			ctx, _ := contract.WithRequestSlot(t.Context(), "GET")
+			_, err := s.ListSessions(ctx, ann, session.Filter{User: "ann"}, session.PageRequest{})
+			return err
+		}
+		if err := errors.Join(list(), list()); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		waits := make([]time.Duration, 210)
+		var flood sync.WaitGroup
+		for i := range waits {
+			flood.Go(func() {
+				if err := list(); session.CodeOf(err) != session.CodeOverloaded {
+					t.Errorf("got %v, want overloaded", err)
+				}
+				waits[i] = time.Since(began)
+			})
+		}
+		flood.Wait()
+		if got, want := slices.Max(waits)-slices.Min(waits), 50*time.Millisecond; got != want {
+			t.Errorf("210 rejections were spread over %v, want %v", got, want)
 		}
 	})
 }
