@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -210,4 +212,30 @@ func TestEvents_EndWhenKeyRevoked(t *testing.T) {
 	if s.lines.Scan() {
 		t.Errorf("the stream goes on: %s", s.lines.Text())
 	}
+}
+
+func TestEvents_StreamsShareHalfOfTheProcessors(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newFixture(t)
+		var release func()
+		for range (runtime.GOMAXPROCS(0) + 1) / 2 {
+			release, _ = h.server.EventSlots().Acquire(t.Context(), "streams")
+		}
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/events", nil)
+		r.Header.Set("Authorization", "Bearer "+h.admin.Reveal())
+		w := httptest.NewRecorder()
+		go h.server.Handler(false).ServeHTTP(w, r)
+		synctest.Wait()
+		h.siteKey("ada")
+		synctest.Wait()
+		if strings.Contains(w.Body.String(), "ada") {
+			t.Error("an event was sent without a slot")
+		}
+		release()
+		synctest.Wait()
+		if !strings.Contains(w.Body.String(), "ada") {
+			t.Errorf("got %q, want the event of the login", w.Body)
+		}
+	})
 }

@@ -59,6 +59,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
 		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve,
 		Document: document, DocumentSlots: fairqueue.NewSemaphore(2, "downloads"),
+		EventSlots: s.eventSlots,
 	}
 	if !c.AdminListener || kind != publicListener {
 		h.rest.Metrics = s.metrics.scrape

@@ -20,6 +20,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/socket"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -39,7 +40,8 @@ type Server struct {
 	connections  *connlimit.Limiter // of the public listeners
 	proxyWarning untrustedProxyWarning
 	handshakes   handshake.Monitor
-	yield        func() // runtime.Gosched
+	eventSlots   *fairqueue.Semaphore // of all listeners
+	yield        func()               // runtime.Gosched
 
 	public, operator             http.Handler
 	publicServer, operatorServer *http.Server
@@ -59,6 +61,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	s := &Server{
 		config: config.withDefaults(), service: service,
 		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies, yield: runtime.Gosched,
+		eventSlots: fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams"),
 	}
 	s.proxyWarning.started = time.Now()
 	var err error

@@ -54,13 +54,27 @@ func (h *Handler) events(c echo.Context, call contract.Call, p apiv1.EventsParam
 	}
 	to.buf.WriteString(eventsRetry)
 	for to.send() == nil {
-		batch, err := stream.Next(ctx)
-		if err != nil {
+		if err := h.bufferNextBatch(ctx, stream, to); err != nil {
 			h.endEventStream(to, err)
 			return nil
 		}
-		to.writeBatch(batch)
 	}
+	return nil
+}
+
+// bufferNextBatch waits for events and encodes them. All streams are one flow of EventSlots: every stream encodes every
+// event, so a burst of events would otherwise keep all of them runnable at once.
+func (h *Handler) bufferNextBatch(ctx context.Context, stream session.EventStream, to *eventWriter) error {
+	batch, err := stream.Next(ctx)
+	if err != nil {
+		return err
+	}
+	release, err := h.EventSlots.Acquire(ctx, "streams")
+	if err != nil {
+		return err
+	}
+	defer release()
+	to.writeBatch(batch)
 	return nil
 }
 

@@ -54,6 +54,7 @@ type Handler struct {
 	Index         *apiv1.ServiceIndex                               // the response to GET /; nil = redirect to the console
 	Document      []byte                                            // openapi.yaml
 	DocumentSlots *fairqueue.Semaphore                              // for sending Document, by subnet
+	EventSlots    *fairqueue.Semaphore                              // for encoding the events of streams
 	ForwardAuth   func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
 }
 

@@ -23,6 +23,9 @@ func WithRequestSlot(ctx context.Context, kind string) (context.Context, *Reques
 	return context.WithValue(ctx, requestSlotKey{}, slot), slot
 }
 
+// NeedsRequestSlot reports whether ctx is from WithRequestSlot.
+func NeedsRequestSlot(ctx context.Context) bool { return ctx.Value(requestSlotKey{}) != nil }
+
 // TakeRequestSlot calls acquire, unless the request already holds a slot or ctx is not from WithRequestSlot.
 func TakeRequestSlot(ctx context.Context, acquire func(kind string) (release func(), err error)) (err error) {
 	slot, ok := ctx.Value(requestSlotKey{}).(*RequestSlot)

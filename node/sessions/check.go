@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/core"
@@ -19,6 +20,8 @@ type CheckService struct {
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
 	responses  *responder
+	turns      *fairqueue.Semaphore // by user
+	yield      func()               // runtime.Gosched
 }
 
 // Check validates the target session's key and returns the session with its roles and attributes. It counts as a use
@@ -48,6 +51,9 @@ func (s *CheckService) check(ctx context.Context, c contract.Call, touch bool) (
 		if err := s.requireSecondFactor(t.Session()); err != nil {
 			return session.CheckResult{}, err
 		}
+	}
+	if err := s.awaitTurn(ctx, t.Session()); err != nil {
+		return session.CheckResult{}, err
 	}
 	if !touch || !t.Caller().CountsAsUse() {
 		meta := s.core.ResponseMetaForRead(c, t.Caller().ReadPoint())

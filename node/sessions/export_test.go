@@ -15,3 +15,6 @@ func (s *RevocationService) RevokeListed(ctx context.Context, ids []session.ID) 
 	}
 	return s.revokeByIDs(ctx, operator, ids, false, session.ResponseMeta{})
 }
+
+// SetYield replaces the pass through the run queue. No check may be in progress.
+func (s *CheckService) SetYield(yield func()) { s.yield = yield }

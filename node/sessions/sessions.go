@@ -5,6 +5,7 @@ package sessions
 import (
 	"io"
 	"log/slog"
+	"runtime"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -77,7 +78,10 @@ func New(c Config) *Sessions {
 			limits: c.Attributes, owner: c.Owner, random: c.Random, logins: metrics.logins,
 			providerPrefixes: c.ProviderPrefixes,
 		},
-		CheckService: &CheckService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses},
+		CheckService: &CheckService{
+			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses,
+			turns: newCheckTurns(), yield: runtime.Gosched,
+		},
 		AttributeService: &AttributeService{
 			core: c.Core, fsm: c.FSM, sealing: c.Sealing, authorizer: c.Authorizer, keys: c.Keys, responses: responses,
 			credentials: credentials, local: local, limits: c.Attributes,

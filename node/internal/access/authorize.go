@@ -53,6 +53,9 @@ func (a *Authorizer) Authenticate(ctx context.Context, c contract.Call) (*Princi
 		return nil, ErrKeyMissing()
 	}
 	superseded := a.keys.SupersededAtArrival(ctx, c)
+	if err := a.takeRequestSlotEarly(ctx, c.Key); err != nil {
+		return nil, err
+	}
 	point, err := a.core.AwaitReadConsistency(ctx, c)
 	if err != nil {
 		return nil, contract.AsError("read", err)

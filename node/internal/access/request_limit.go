@@ -14,6 +14,19 @@ import (
 // list of sessions or a page takes milliseconds to render, so thousands at once would hold up the whole node.
 const maxUserRequests = 2
 
+// takeRequestSlotEarly is takeRequestSlot for a key that local state knows. It precedes the read index, which would
+// otherwise release all requests of a flood at once.
+func (a *Authorizer) takeRequestSlotEarly(ctx context.Context, key session.Key) error {
+	if !contract.NeedsRequestSlot(ctx) {
+		return nil
+	}
+	caller, known := a.fsm.SessionByKey(key.Hash())
+	if !known {
+		return nil
+	}
+	return a.takeRequestSlot(ctx, &caller)
+}
+
 // takeRequestSlot waits until an ordinary user's request may go on. Callers with other roles act for many users, and
 // are not limited. Errors: CodeOverloaded.
 func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRecord) error {
@@ -24,7 +37,7 @@ func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRec
 		release, err := a.userRequests.Acquire(ctx, kind+" "+cmp.Or(caller.User, caller.ID.String()))
 		if err != nil {
 			a.core.CountShed(fsm.KeyOwner{Name: caller.User})
-			a.userRejections.Pause(ctx) // or a flood returns at once, and each of its requests waits for a read index
+			a.userRejections.Pause(ctx) // or a flood returns at once
 		}
 		return release, err
 	})

@@ -94,7 +94,7 @@ func TestRequestLimit_PacesRejections(t *testing.T) {
 		if err := errors.Join(list(), list()); err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
+		began, readIndexes := time.Now(), s.Log.ReadIndexes()
 		waits := make([]time.Duration, 210)
 		var flood sync.WaitGroup
 		for i := range waits {
@@ -106,6 +106,9 @@ func TestRequestLimit_PacesRejections(t *testing.T) {
 			})
 		}
 		flood.Wait()
+		if got := s.Log.ReadIndexes() - readIndexes; got != 0 {
+			t.Errorf("requests without a slot caused %d read indexes, want 0", got)
+		}
 		if got, want := slices.Max(waits)-slices.Min(waits), 50*time.Millisecond; got != want {
 			t.Errorf("210 rejections were spread over %v, want %v", got, want)
 		}
