@@ -146,6 +146,11 @@ func TestFullDisk_QuorumRejectsNewData(t *testing.T) {
 
 	free[1].Store(full)
 	awaitRejection(2)
+	for range node.DefaultConfig().Throttle.PerUser + 1 { // a correct password must not count as a failure
+		if _, err := c.try(2, "admin", adminPassword, "192.0.2.7"); !errors.Is(err, contract.ErrNoSpace) {
+			t.Fatalf("a login with a password: %v, want ErrNoSpace", err)
+		}
+	}
 	for i := range c.nodes {
 		c.stop(i)
 	}

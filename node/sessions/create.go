@@ -7,6 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -82,7 +83,9 @@ func (s *LoginService) submitCreateSession(
 		case errors.Is(err, fsm.OutdatedCarried):
 			carries++
 		default:
-			if err != nil && result != nil { // rejected by the state machine
+			rejectedByApply := err != nil && result != nil
+			rejectedByLog := errors.Is(err, contract.ErrNoSpace) || errors.Is(err, fairqueue.ErrShed)
+			if rejectedByApply || rejectedByLog {
 				s.throttle.Refund(ctx, create.Attempt)
 			}
 			if initial.invalidCallerKey && errors.Is(err, contract.ErrAttributesForbidden()) {
