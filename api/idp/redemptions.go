@@ -25,14 +25,9 @@ func newRedemptionQueue() *redemptionQueue {
 	return &redemptionQueue{slots: fairqueue.NewSemaphore(maxConnections/2, "logins at the identity provider")}
 }
 
-// acquire waits for a slot, as fairqueue.Semaphore.Acquire does. A rejection counts as a failure, or a flood that is
-// mostly rejected would keep a flow for each of its subnets.
+// acquire waits for a slot, as fairqueue.Semaphore.Acquire does.
 func (q *redemptionQueue) acquire(ctx context.Context, client netip.Addr) (release func(), err error) {
-	release, err = q.slots.Acquire(ctx, q.flowOf(clientnet.Subnet(client)))
-	if err != nil {
-		q.countFailure(client)
-	}
-	return release, err
+	return q.slots.Acquire(ctx, q.flowOf(clientnet.Subnet(client)))
 }
 
 func (q *redemptionQueue) flowOf(subnet netip.Addr) string {
