@@ -80,9 +80,7 @@ func (ss *sessionTable) ensureSiblingLinks(slot sessionSlot, kind ownerKind) *si
 	at := &ss.links.At(slot).siblings[kind]
 	if *at == 0 {
 		*at = ss.siblings.Alloc(0)
-		*ss.siblings.At(*at) = siblingLinks{
-			prev: slot, next: slot, treapNode: treapNode{size: 1, oldest: slot},
-		}
+		*ss.siblings.At(*at) = siblingLinks{prev: slot, next: slot, treapNode: ss.newTreapLeaf(slot)}
 	}
 	return ss.siblings.At(*at)
 }

@@ -7,6 +7,8 @@ type treapNode struct {
 	left, right sessionSlot
 	size        uint32      // of the subtree
 	oldest      sessionSlot // the session with the lowest sequence number in the subtree
+	// oldestNative is oldest among the sessions that belong to no application; 0 = none.
+	oldestNative sessionSlot
 }
 
 // sessionTreap holds one owner's sessions ordered by (policy, class, last use, sequence number). The sessions of one
@@ -28,7 +30,19 @@ func (t sessionTreap) nodeCopy(slot sessionSlot) treapNode {
 	if at := t.sessions.links.At(slot).siblings[t.kind]; at != 0 {
 		return t.sessions.siblings.At(at).treapNode
 	}
-	return treapNode{size: 1, oldest: slot}
+	return t.sessions.newTreapLeaf(slot)
+}
+
+func (ss *sessionTable) newTreapLeaf(slot sessionSlot) treapNode {
+	return treapNode{size: 1, oldest: slot, oldestNative: ss.ifNative(slot)}
+}
+
+// ifNative returns slot, or 0 if the session belongs to an application.
+func (ss *sessionTable) ifNative(slot sessionSlot) sessionSlot {
+	if ss.at(slot).belongsToApplication() {
+		return 0
+	}
+	return slot
 }
 
 func (t sessionTreap) size(root sessionSlot) uint32 {
@@ -68,11 +82,35 @@ func (t sessionTreap) oldest(root sessionSlot) sessionSlot {
 	return t.nodeCopy(root).oldest
 }
 
+func (t sessionTreap) oldestNative(root sessionSlot) sessionSlot {
+	if root == 0 {
+		return 0
+	}
+	return t.nodeCopy(root).oldestNative
+}
+
+// oldestNativeAfter returns the oldest session that belongs to no application and has a sequence number above seq, or
+// 0. It takes O(log n) for each such session that is older.
+func (t sessionTreap) oldestNativeAfter(root sessionSlot, seq uint64) sessionSlot {
+	found := t.oldestNative(root)
+	if found == 0 || t.sessions.at(found).seq > seq {
+		return found
+	}
+	k := t.nodeCopy(root)
+	found = t.sessions.older(t.oldestNativeAfter(k.left, seq), t.oldestNativeAfter(k.right, seq))
+	if t.sessions.at(root).seq > seq {
+		found = t.sessions.older(found, t.sessions.ifNative(root))
+	}
+	return found
+}
+
 // updateAggregates recomputes the subtree aggregates of node n.
 func (t sessionTreap) updateAggregates(n sessionSlot) sessionSlot {
 	k := t.mutableNode(n)
 	k.size = 1 + t.size(k.left) + t.size(k.right)
 	k.oldest = t.sessions.older(n, t.sessions.older(t.oldest(k.left), t.oldest(k.right)))
+	below := t.sessions.older(t.oldestNative(k.left), t.oldestNative(k.right))
+	k.oldestNative = t.sessions.older(t.sessions.ifNative(n), below)
 	return n
 }
 
@@ -108,6 +146,9 @@ func (t sessionTreap) append(root, slot sessionSlot) sessionSlot {
 		k.right = t.append(k.right, slot)
 	}
 	k.size++
+	if k.oldestNative == 0 {
+		k.oldestNative = t.sessions.ifNative(slot)
+	}
 	return root
 }
 

@@ -33,8 +33,11 @@ func newTreapFixture(t *testing.T, seed uint64, priorities uint32) *treapFixture
 		g.treap.sessions.links.Grow(0)
 		r := g.rec(slot)
 		r.policy = uint8(g.random.IntN(3))
-		if g.random.IntN(4) == 0 {
+		switch g.random.IntN(4) {
+		case 0:
 			r.flags = sessionPermanent
+		case 1, 2:
+			r.flags = sessionInApplication
 		}
 		binary.LittleEndian.PutUint32(r.id[8:], g.random.Uint32N(priorities))
 		g.out = append(g.out, slot)
@@ -139,6 +142,13 @@ func (g *treapFixture) check(step string) {
 			len(g.in),
 			g.oldest(g.in),
 		)
+	}
+	seq := g.random.Uint64N(g.seq + 1)
+	later := slices.DeleteFunc(all, func(slot sessionSlot) bool {
+		return g.rec(slot).belongsToApplication() || g.rec(slot).seq <= seq
+	})
+	if got, want := g.treap.oldestNativeAfter(g.root, seq), g.oldest(later); got != want {
+		g.t.Fatalf("%s: the oldest native session after %d is %d, want %d", step, seq, got, want)
 	}
 	for of := range newPolicyRangeKey(4, false) {
 		want, order := g.under(of)

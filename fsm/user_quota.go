@@ -91,8 +91,8 @@ func (s *state) planQuotaEviction(g userGrowth) (victims []uint64, err *session.
 	excessKiB := s.userExcessKiB(g.user, g.permanent, g.kib)
 	wantedKiB := min(excessKiB, 2*g.kib)
 	freedKiB, skipped := int64(0), 0
-	first := *s.users.links.At(g.user).ringHead(g.permanent)
-	for slot := first; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; {
+	slot := *s.users.links.At(g.user).ringHead(g.permanent)
+	for ; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; slot = s.nextQuotaCandidate(slot) {
 		if s.isEvictableFor(slot, g) {
 			r := s.sessions.at(slot)
 			victims = append(victims, r.seq)
@@ -100,15 +100,25 @@ func (s *state) planQuotaEviction(g userGrowth) (victims []uint64, err *session.
 		} else {
 			skipped++
 		}
-		slot = s.sessions.nextInRing(slot, ofUser)
-		if slot == first {
-			break
-		}
 	}
 	if freedKiB < min(excessKiB, g.kib) {
 		return nil, errUserQuota(s.userQuotaKiB())
 	}
 	return victims, nil
+}
+
+// nextQuotaCandidate returns the user's next session in the order of creation, or 0. It passes a run of applications'
+// sessions in one step, because an application decides how many there are.
+func (s *state) nextQuotaCandidate(slot sessionSlot) sessionSlot {
+	r := s.sessions.at(slot)
+	user := s.users.links.At(r.user)
+	if r.belongsToApplication() && !s.users.isBulkRevoked(s.users.at(r.user), r) { // so the later ones are in the treap
+		return s.sessions.treap(ofUser).oldestNativeAfter(*user.treapRoot(r.isPermanent()), r.seq)
+	}
+	if next := s.sessions.nextInRing(slot, ofUser); next != *user.ringHead(r.isPermanent()) {
+		return next
+	}
+	return 0
 }
 
 func (s *state) isEvictableFor(slot sessionSlot, g userGrowth) bool {

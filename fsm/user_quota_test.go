@@ -154,11 +154,19 @@ func TestUserQuota_IgnoresSessionKeys(t *testing.T) {
 	shared.Settings.Realm = session.ClusterRealm
 	a.must(putApplication(shared))
 	a.must(reportMemory(smallNodeBytes, ""))
-	for n := 1; n <= 2*smallQuota; n++ {
+	const run, first = 1100, 10_001 // longer than the search for a victim may be
+	for n := 1; n <= 2*run; n++ {
 		a.done(setText(n, "cart", "ann"))
+		if n == run {
+			logInAll(a.log, "ann", first, first)
+		}
 	}
-	logInAll(a.log, "ann", 1001, 1001+smallQuota)
-	wantActive(a.log, 1001, 1001+smallQuota, smallQuota)
+	logInAll(a.log, "ann", first+1, first+smallQuota)
+	wantActive(a.log, first+1, first+smallQuota, smallQuota)
+	wantActive(a.log, first, first, 0)
+	a.must(fillAttributes(first + 1))
+	wantActive(a.log, first+2, first+16, 0)
+	wantActive(a.log, first+1, first+smallQuota, smallQuota-15)
 	a.wantText(1, "cart")
 }
 
