@@ -98,7 +98,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 	case c.Key != nil && s.sessions.n >= maxSessions:
 		return reject.ClusterLimit("sessions")
 	case s.takesMemoryOfUsers(&settings.Application):
-		return errQuotaTakesMemoryOfUsers()
+		return s.errQuotaTakesMemoryOfUsers()
 	case c.Create:
 		slot = s.createApplication(settings, r)
 	default:

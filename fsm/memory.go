@@ -54,7 +54,7 @@ func (s *state) checkMemoryGrowth(bytes int) *session.Error {
 		return nil
 	}
 	if used, available := s.userMemory(nil); used+int64(bytes) > available {
-		return errOutOfMemory()
+		return s.errOutOfMemory()
 	}
 	return nil
 }
@@ -67,15 +67,15 @@ func (s *state) takesMemoryOfUsers(a *session.Application) bool {
 	return after < before && used > after
 }
 
-func errQuotaTakesMemoryOfUsers() *session.Error {
+func (s *state) errQuotaTakesMemoryOfUsers() *session.Error {
 	return &session.Error{Code: session.CodeOutOfMemory, Field: "max_memory_bytes",
-		Message: "users and their sessions hold the memory that this quota needs; set a lower quota (--max-memory), " +
-			"or give the smallest node more memory (limits.memory)"}
+		Message: "users and their sessions hold the memory that this quota needs; set a lower quota (--max-memory), or " +
+			s.budget.Smallest().Advice()}
 }
 
 // errOutOfMemory rejects a write beyond the cluster's memory budget.
-func errOutOfMemory() *session.Error {
+func (s *state) errOutOfMemory() *session.Error {
 	return session.Errorf(session.CodeOutOfMemory,
-		"the cluster's memory budget is exhausted; an admin can revoke sessions, lower the quotas of applications, "+
-			"or give the smallest node more memory (limits.memory)")
+		"the cluster's memory budget is exhausted; an admin can revoke sessions, lower the quotas of applications, or %s",
+		s.budget.Smallest().Advice())
 }

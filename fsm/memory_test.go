@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -35,6 +36,25 @@ func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
 		if got := l.m.MinMemoryNode().BudgetBytes(); got != step.budgetMiB<<20 {
 			t.Errorf("%+v: got a budget of %d bytes", step, got)
 		}
+	}
+}
+
+func TestReportMemory_SmallStoreLimitsBudget(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	report := reportMemory(1<<30, "")
+	report.GetReportMemory().StoreBytes = 6 << 20
+	l.must(report)
+	l.reinstall()
+	fillWithUsers(l)
+	if got := l.m.MemoryBytes(); got > 1<<20 {
+		t.Errorf("the state has %d bytes, want at most a sixth of the store", got)
+	}
+	report.GetReportMemory().StoreBytes /= 2
+	l.must(report)
+	got := l.do(create(trustedLogin(10_000, "ann"))).GetRejection()
+	if !strings.Contains(got.GetMessage(), "maxmemory") {
+		t.Errorf("got %v, want advice about the store", got)
 	}
 }
 

@@ -129,8 +129,8 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.sealing.Run(running) })
 	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
 	n.work.Go(func() { n.Services.RunRechecks(running) })
-	if bytes := n.config.MemoryBytes; bytes > 0 {
-		n.work.Go(func() { n.Services.ReportMemoryLimitLoop(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
+	if n.config.MemoryBytes > 0 {
+		n.work.Go(func() { n.Services.ReportMemoryLimitLoop(running, n.memory) })
 	}
 	if len(n.config.Accounts) > 0 {
 		n.work.Go(func() { n.applyDeclaredAccountsLoop(running) })

@@ -2058,7 +2058,8 @@ func (x *Chunk) GetData() []byte {
 type ReportMemory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bytes         int64                  `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Departed      string                 `protobuf:"bytes,2,opt,name=departed,proto3" json:"departed,omitempty"` // a node that has left the cluster, so that its report no longer counts
+	Departed      string                 `protobuf:"bytes,2,opt,name=departed,proto3" json:"departed,omitempty"`                        // a node that has left the cluster, so that its report no longer counts
+	StoreBytes    int64                  `protobuf:"varint,3,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"` // the memory limit of the external store; 0 = none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2105,6 +2106,13 @@ func (x *ReportMemory) GetDeparted() string {
 		return x.Departed
 	}
 	return ""
+}
+
+func (x *ReportMemory) GetStoreBytes() int64 {
+	if x != nil {
+		return x.StoreBytes
+	}
+	return 0
 }
 
 // Caller holds the credentials of a command: exactly one of key_hash, system and verified. Apply authorizes the caller
@@ -10967,10 +10975,12 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x14\n" +
 	"\x05total\x18\x03 \x01(\rR\x05total\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\fR\x05owner\x12\x12\n" +
-	"\x04data\x18\x05 \x01(\fR\x04data\"@\n" +
+	"\x04data\x18\x05 \x01(\fR\x04data\"a\n" +
 	"\fReportMemory\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12\x1a\n" +
-	"\bdeparted\x18\x02 \x01(\tR\bdeparted\"\xfb\x01\n" +
+	"\bdeparted\x18\x02 \x01(\tR\bdeparted\x12\x1f\n" +
+	"\vstore_bytes\x18\x03 \x01(\x03R\n" +
+	"storeBytes\"\xfb\x01\n" +
 	"\x06Caller\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12.\n" +

@@ -1489,6 +1489,11 @@ func (m *ReportMemory) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.StoreBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.StoreBytes))
+		i--
+		dAtA[i] = 0x18
+	}
 	if len(m.Departed) > 0 {
 		i -= len(m.Departed)
 		copy(dAtA[i:], m.Departed)
@@ -10618,6 +10623,9 @@ func (m *ReportMemory) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.StoreBytes != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.StoreBytes))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -16981,6 +16989,25 @@ func (m *ReportMemory) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Departed = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StoreBytes", wireType)
+			}
+			m.StoreBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.StoreBytes |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -45,6 +45,7 @@ type SnapshotHeader struct {
 	SmallestNode      string                 `protobuf:"bytes,16,opt,name=smallest_node,json=smallestNode,proto3" json:"smallest_node,omitempty"`             // see ReportMemory
 	SmallestNodeBytes int64                  `protobuf:"varint,17,opt,name=smallest_node_bytes,json=smallestNodeBytes,proto3" json:"smallest_node_bytes,omitempty"`
 	WallOffsetMs      int64                  `protobuf:"zigzag64,18,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`    // see Entry
+	StoreBytes        int64                  `protobuf:"varint,19,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"`              // as smallest_node has reported it
 	DeclaredKeyIds    []byte                 `protobuf:"bytes,30,opt,name=declared_key_ids,json=declaredKeyIds,proto3" json:"declared_key_ids,omitempty"` // session IDs of 16 bytes each, ascending; see DeclareKeys
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -202,6 +203,13 @@ func (x *SnapshotHeader) GetSmallestNodeBytes() int64 {
 func (x *SnapshotHeader) GetWallOffsetMs() int64 {
 	if x != nil {
 		return x.WallOffsetMs
+	}
+	return 0
+}
+
+func (x *SnapshotHeader) GetStoreBytes() int64 {
+	if x != nil {
+		return x.StoreBytes
 	}
 	return 0
 }
@@ -854,7 +862,7 @@ var File_snapshot_proto protoreflect.FileDescriptor
 
 const file_snapshot_proto_rawDesc = "" +
 	"\n" +
-	"\x0esnapshot.proto\x12\x11hydrastore.fsm.v1\x1a\tfsm.proto\"\xf2\x06\n" +
+	"\x0esnapshot.proto\x12\x11hydrastore.fsm.v1\x1a\tfsm.proto\"\x93\a\n" +
 	"\x0eSnapshotHeader\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\x12!\n" +
@@ -876,7 +884,9 @@ const file_snapshot_proto_rawDesc = "" +
 	"\bactivity\x18\x0f \x03(\v2\x1f.hydrastore.fsm.v1.ActivityStepR\bactivity\x12#\n" +
 	"\rsmallest_node\x18\x10 \x01(\tR\fsmallestNode\x12.\n" +
 	"\x13smallest_node_bytes\x18\x11 \x01(\x03R\x11smallestNodeBytes\x12$\n" +
-	"\x0ewall_offset_ms\x18\x12 \x01(\x12R\fwallOffsetMs\x12(\n" +
+	"\x0ewall_offset_ms\x18\x12 \x01(\x12R\fwallOffsetMs\x12\x1f\n" +
+	"\vstore_bytes\x18\x13 \x01(\x03R\n" +
+	"storeBytes\x12(\n" +
 	"\x10declared_key_ids\x18\x1e \x01(\fR\x0edeclaredKeyIds\"\xe5\x01\n" +
 	"\vPolicyState\x12@\n" +
 	"\trevisions\x18\x01 \x01(\v2\".hydrastore.fsm.v1.StoredRevisionsR\trevisions\x12,\n" +

@@ -57,6 +57,13 @@ func (m *SnapshotHeader) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xf2
 	}
+	if m.StoreBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.StoreBytes))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x98
+	}
 	if m.WallOffsetMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64((uint64(m.WallOffsetMs)<<1)^uint64((m.WallOffsetMs>>63))))
 		i--
@@ -829,6 +836,9 @@ func (m *SnapshotHeader) SizeVT() (n int) {
 	if m.WallOffsetMs != 0 {
 		n += 2 + protohelpers.SizeOfZigzag(uint64(m.WallOffsetMs))
 	}
+	if m.StoreBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.StoreBytes))
+	}
 	l = len(m.DeclaredKeyIds)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
@@ -1554,6 +1564,25 @@ func (m *SnapshotHeader) UnmarshalVT(dAtA []byte) error {
 			}
 			v = (v >> 1) ^ uint64((int64(v&1)<<63)>>63)
 			m.WallOffsetMs = int64(v)
+		case 19:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StoreBytes", wireType)
+			}
+			m.StoreBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.StoreBytes |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		case 30:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field DeclaredKeyIds", wireType)

@@ -29,9 +29,9 @@ const (
 	departureDelay = time.Minute
 )
 
-// ReportMemoryLimitLoop keeps the cluster's memory budget within this node's memory, until ctx is done. It writes to
-// the log only if the node with the least memory changes.
-func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, self fsm.NodeMemory) {
+// ReportMemoryLimitLoop keeps the cluster's memory budget within the memory of this node and its store, which measure
+// returns, until ctx is done. It writes to the log only if the budget or the node with the least memory changes.
+func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, measure func() fsm.NodeMemory) {
 	ticker := time.NewTicker(memoryPollInterval)
 	defer ticker.Stop()
 	lastSeen := r.monotonic()
@@ -42,6 +42,7 @@ func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, self fsm.Nod
 		} else if r.monotonic()-lastSeen >= departureDelay {
 			departed = smallest.Node
 		}
+		self := measure()
 		if r.log.ID() != "" && self.BecomesMinMemoryNode(smallest, departed) {
 			r.submit(ctx, self, departed)
 		}
@@ -61,10 +62,10 @@ func (r *MemoryReporter) submit(ctx context.Context, self fsm.NodeMemory, depart
 		return
 	}
 	_, _, err := r.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
-		ReportMemory: &fsmpb.ReportMemory{Bytes: self.Bytes, Departed: departed},
+		ReportMemory: &fsmpb.ReportMemory{Bytes: self.Bytes, StoreBytes: self.StoreBytes, Departed: departed},
 	}})
 	if err == nil && r.fsm.MinMemoryNode() == self {
-		r.logger.Info("the memory of this node determines the cluster's budget",
-			slog.Int64("memory_bytes", self.Bytes), slog.Int64("budget_bytes", self.BudgetBytes()))
+		r.logger.Info("the memory of this node determines the cluster's budget", slog.Int64("memory_bytes", self.Bytes),
+			slog.Int64("store_bytes", self.StoreBytes), slog.Int64("budget_bytes", self.BudgetBytes()))
 	}
 }

@@ -23,6 +23,9 @@ type Flow struct {
 
 func (f Flow) path() []string { return []string{f.Group, f.Owner.Name} }
 
+// IsCluster reports whether f holds the writes of the nodes and of operators.
+func (f Flow) IsCluster() bool { return f.Group == groupCluster }
+
 // ApplicationFlow returns the flow of an application's writes.
 func ApplicationFlow(name string) Flow {
 	return Flow{Group: "application " + name, Owner: fsm.KeyOwner{Name: name, IsApplication: true}}

@@ -44,6 +44,21 @@ func TestBudget_FollowsTheSmallestMember(t *testing.T) {
 	})
 }
 
+func TestBudget_FollowsTheStore(t *testing.T) {
+	t.Parallel()
+	clock := newClock()
+	store := memory.New(clock.Wall)
+	n := startNode(t, clock, func(c *node.Config) { c.Store, c.MemoryBytes = store, 1<<30 })
+	ready(t, clock, n)
+	for _, step := range []struct{ storeMiB, budgetMiB int64 }{{120, 20}, {6000, 672}, {60, 10}, {0, 672}} {
+		store.SetLimit(step.storeMiB << 20)
+		testutil.Eventually(t, fmt.Sprintf("%+v", step), func() bool {
+			status, err := n.ClusterStatus(t.Context(), contract.Call{Operator: true})
+			return err == nil && status.MemoryBudgetBytes == step.budgetMiB<<20
+		})
+	}
+}
+
 func (e *env) applicationKey(a session.Application) session.Key {
 	e.Helper()
 	made, err := e.s.CreateApplication(e.Context(), byOperator, a)

@@ -158,6 +158,9 @@ func (l *Log) recordAppliedHead(h *logHead) {
 	if known != nil && known.KeyChange != 0 && h.KeyChange == 0 && h.Key == l.self.Key {
 		l.logger.Info("re-encryption finished", "key", l.config.Keys.ID())
 	}
+	if known != nil && known.Previous.ID != h.Previous.ID {
+		l.shares.reset()
+	}
 	if known == nil || known.Snapshot.ID == h.Snapshot.ID {
 		return
 	}

@@ -31,9 +31,11 @@ func (l *Log) isStoreNearlyFull() bool {
 	return l.store.FreeBytes() < nearlyFullReserves*reserveBytes(l.known.Load())
 }
 
-// isFullStoreRetryDue reports whether the store is full and the pause after the last compaction is over.
+// isFullStoreRetryDue reports whether the store, or a flow's share of it, is full and the pause after the last
+// compaction is over.
 func (l *Log) isFullStoreRetryDue() bool {
-	return l.isStoreFull() && int64(l.config.Monotonic()) >= l.snapshots.fullRetryAt.Load()
+	isFull := l.isStoreFull() || l.shares.isExceeded()
+	return isFull && int64(l.config.Monotonic()) >= l.snapshots.fullRetryAt.Load()
 }
 
 func errStoreFull() error {

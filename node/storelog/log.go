@@ -127,6 +127,7 @@ type Log struct {
 
 	waiting    sync.Map // entry id → *pendingWrite
 	snapshots  localSnapshotState
+	shares     entryShares
 	reseed     chan struct{}
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -198,10 +199,14 @@ func (l *Log) Close(ctx context.Context) error {
 func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbox.Admit(ctx, f) }
 
 // Submit appends a command and waits for its result and the index of its entry. Errors: see batching.CommandOutbox,
-// with CodeUnavailable instead of CodeNoQuorum. CodeOverloaded also means that the store is full.
+// with CodeUnavailable instead of CodeNoQuorum. CodeOverloaded also means that the store is full, or that the command's
+// flow has used its share of it.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	if l.isStoreFull() && batching.CanGrowStoredData(c, l.machine) {
 		return nil, 0, errStoreFull()
+	}
+	if err := l.takeShare(c); err != nil {
+		return nil, 0, err
 	}
 	result, index, err := l.outbox.Submit(ctx, c)
 	return result, index, l.asStoreError(err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/session"
@@ -143,6 +144,33 @@ func TestCapacity_FullStoreRecovers(t *testing.T) {
 		return err
 	})
 	wantEqual(t, a, start(t, store, nil))
+}
+
+func TestCapacity_OneCallerLeavesRoomForOthers(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	store.SetLimit(12 << 20)
+	a := start(t, store, nil)
+	a.submit(t, policy("web"))
+	write := func() error {
+		c := rejectedLogin()
+		c.GetCreateSession().Caller = nil
+		_, _, err := a.Submit(t.Context(), c)
+		return err
+	}
+	var err error
+	for i := 0; err == nil && i < 80; i++ { // half of the free memory
+		err = write()
+	}
+	if !errors.Is(err, fairqueue.ErrShed) {
+		t.Fatalf("got %v, want the caller to be shed", err)
+	}
+	other := login("ada", "web")
+	other.GetCreateSession().Caller = nil
+	if _, _, err := a.Submit(t.Context(), other); err != nil {
+		t.Errorf("another caller got %v", err)
+	}
+	testutil.Eventually(t, "a snapshot to renew the share", write)
 }
 
 func TestCapacity_ReserveRejectsOnlyNewData(t *testing.T) {

@@ -18,7 +18,7 @@ const maxPlaintextBytes = 256 << 10
 // because one of WriteOptions.Required is missing or has another version.
 var ErrChanged = errors.New("the record has changed")
 
-// Unlimited is the result of Store.FreeBytes for a store without a known memory limit.
+// Unlimited is the result of Store.FreeBytes and Store.CapacityBytes for a store without a known memory limit.
 const Unlimited = math.MaxInt64
 
 // Store holds records for all servers that share it. Its methods are safe for concurrent use.
@@ -44,6 +44,8 @@ type Store interface {
 	Ready() error
 	// FreeBytes returns a recent estimate of how much more the store can hold, or Unlimited. It does not block.
 	FreeBytes() int64
+	// CapacityBytes returns the memory limit of the store as it was last seen, or Unlimited. It does not block.
+	CapacityBytes() int64
 }
 
 // Record is one record as it was read.

@@ -1,9 +1,11 @@
-// Package budget is the table that derives the cluster's memory budget from the node with the least memory. Its
-// constants are part of the replicated rules, and docs/adr/0100-memory-quotas-in-bytes.md derives them.
+// Package budget is the table that derives the cluster's memory budget from the node with the least memory, and from
+// the external store. Its constants are part of the replicated rules, and docs/adr/0100-memory-quotas-in-bytes.md
+// derives them.
 package budget
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -35,30 +37,52 @@ const (
 	minUsersBytes = 32 << 20
 	maxUsersPart  = 4
 
+	// storePart of an external store's memory is for the state. The store holds up to three snapshots, a reserve for the
+	// next one and the log, and Redis allocates up to a quarter more than each record needs.
+	storePart = 6
+
 	maxNodeMemory = 1 << 50 // sums over all applications cannot overflow
 )
 
 // NodeMemory is the memory that a node has reported. The zero value stands for no report.
 type NodeMemory struct {
-	Node  string
-	Bytes int64
+	Node       string
+	Bytes      int64
+	StoreBytes int64 // the memory limit of the node's external store; 0 = none
 }
 
-// BudgetBytes returns how many bytes of state the node can hold, or 0 if it has not reported its memory.
+// BudgetBytes returns how many bytes of state the node and its store can hold, or 0 if the node has not reported its
+// memory.
 func (n NodeMemory) BudgetBytes() int64 {
 	usable := n.Bytes - max(minReservedBytes, n.Bytes/reservedPart)
-	return max(usable-usable/headroomPart, n.Bytes/minBudgetPart)
+	ofNode := max(usable-usable/headroomPart, n.Bytes/minBudgetPart)
+	if n.StoreBytes == 0 {
+		return ofNode
+	}
+	return min(ofNode, max(1, n.StoreBytes/storePart))
 }
 
 // BecomesMinMemoryNode reports whether n should replace smallest as the node with the least memory, which sets the
 // cluster's budget. departed is a node that has left the cluster, or "".
 func (n NodeMemory) BecomesMinMemoryNode(smallest NodeMemory, departed string) bool {
 	isObsolete := smallest.Node == "" || smallest.Node == n.Node || smallest.Node == departed
-	return n != smallest && (isObsolete || n.Bytes < smallest.Bytes)
+	return n != smallest && (isObsolete || n.BudgetBytes() < smallest.BudgetBytes())
 }
 
 func (n NodeMemory) validate() *session.Error {
-	return cmp.Or(check.NodeID("node", n.Node), check.Range("bytes", n.Bytes, 1, maxNodeMemory))
+	return cmp.Or(
+		check.NodeID("node", n.Node),
+		check.Range("bytes", n.Bytes, 1, maxNodeMemory),
+		check.Range("store_bytes", n.StoreBytes, 0, math.MaxInt64),
+	)
+}
+
+// Advice tells an operator how to raise the budget.
+func (n NodeMemory) Advice() string {
+	if withoutStore := (NodeMemory{Bytes: n.Bytes}); n.BudgetBytes() < withoutStore.BudgetBytes() {
+		return "give the external store more memory (maxmemory)"
+	}
+	return "give the smallest node more memory (limits.memory)"
 }
 
 // Table holds the report of the node with the least memory.
@@ -96,7 +120,7 @@ func (t *Table) Apply(c *fsmpb.Command, _ *fsmpb.Result) (bool, *session.Error) 
 }
 
 func (t *Table) reportMemory(c *fsmpb.ReportMemory) *session.Error {
-	reported := NodeMemory{Node: t.env.Origin, Bytes: c.Bytes}
+	reported := NodeMemory{Node: t.env.Origin, Bytes: c.Bytes, StoreBytes: c.StoreBytes}
 	if err := reported.validate(); err != nil {
 		return err
 	}
@@ -110,12 +134,13 @@ func (t *Table) reportMemory(c *fsmpb.ReportMemory) *session.Error {
 func (t *Table) Freeze(h *fsmpb.SnapshotHeader) []table.Section {
 	h.SmallestNode = t.smallest.Node
 	h.SmallestNodeBytes = t.smallest.Bytes
+	h.StoreBytes = t.smallest.StoreBytes
 	return nil
 }
 
 // Restore implements table.Table.
 func (t *Table) Restore(h *fsmpb.SnapshotHeader) (table.Decoders, *session.Error) {
-	t.smallest = NodeMemory{Node: h.SmallestNode, Bytes: h.SmallestNodeBytes}
+	t.smallest = NodeMemory{Node: h.SmallestNode, Bytes: h.SmallestNodeBytes, StoreBytes: h.StoreBytes}
 	if t.smallest == (NodeMemory{}) {
 		return nil, nil
 	}

@@ -143,6 +143,9 @@ func recordFromItem(from item) (storelog.Record, error) {
 // FreeBytes implements storelog.Store. A table has no size limit.
 func (s *Store) FreeBytes() int64 { return storelog.Unlimited }
 
+// CapacityBytes implements storelog.Store.
+func (s *Store) CapacityBytes() int64 { return storelog.Unlimited }
+
 // Put implements storelog.Store. It ignores the options, because DynamoDB never loses an acknowledged write.
 func (s *Store) Put(
 	ctx context.Context, name string, value []byte, expectedVersion string, _ ...storelog.WriteOption,

@@ -3,6 +3,7 @@ package memory
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -64,6 +65,13 @@ func (s *Store) FreeBytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.freeBytesLocked()
+}
+
+// CapacityBytes implements storelog.Store.
+func (s *Store) CapacityBytes() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.limit, storelog.Unlimited)
 }
 
 func (s *Store) freeBytesLocked() int64 {

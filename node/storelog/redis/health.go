@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type serverHealth struct {
 	state        atomic.Pointer[session.Error] // nil = available
 	unsafeReason atomic.Pointer[session.Error] // non-nil = available but unsafe to use
 	freeBytes    atomic.Int64                  // below maxmemory; a write that gets OOM also sets it
+	maxMemory    atomic.Int64                  // in bytes; 0 = no limit is known
 	lastProbe    time.Time                     // zero after an outage
 	warned       map[string]bool
 }
@@ -49,9 +51,12 @@ func (s *Store) Ready() error {
 // otherwise storelog.Unlimited.
 func (s *Store) FreeBytes() int64 { return s.health.freeBytes.Load() }
 
-// measureFreeBytes updates the result of FreeBytes.
-func (s *Store) measureFreeBytes(ctx context.Context) {
-	info, _ := s.info(ctx, "memory") // without it there is no known limit
+// CapacityBytes implements storelog.Store. If Redis denies INFO, it is storelog.Unlimited.
+func (s *Store) CapacityBytes() int64 { return cmp.Or(s.health.maxMemory.Load(), storelog.Unlimited) }
+
+// measureMemory updates the results of FreeBytes and CapacityBytes.
+func (s *Store) measureMemory(ctx context.Context) {
+	info, err := s.info(ctx, "memory") // without it there is no known limit
 	number := func(field string) int64 {
 		n, _ := strconv.ParseInt(info[field], 10, 64)
 		return n
@@ -61,6 +66,9 @@ func (s *Store) measureFreeBytes(ctx context.Context) {
 		free = max(0, limit-number("used_memory")+number("mem_not_counted_for_evict"))
 	}
 	s.health.freeBytes.Store(free)
+	if err == nil { // one timeout must not lift the quotas
+		s.health.maxMemory.Store(number("maxmemory"))
+	}
 }
 
 // info returns the fields of INFO from the log's server.
@@ -106,7 +114,7 @@ func (s *Store) checkHealth(ctx context.Context) {
 	}
 	before := h.state.Load()
 	if err == nil {
-		s.measureFreeBytes(ctx)
+		s.measureMemory(ctx)
 		h.state.Store(nil)
 		if before != nil {
 			s.config.Logger.Info("Redis is available")

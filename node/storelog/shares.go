@@ -1,0 +1,73 @@
+package storelog
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// The memory budget limits the data in a store, but not the log: overwrites can fill the store faster than snapshots
+// replace them. So each flow has a share of the free memory for its entries.
+
+// minShareBytes is the share of a flow in a store without free memory: enough for about 2,000 logouts.
+const minShareBytes = 256 << 10
+
+// entryShares counts the bytes that each flow has appended through this server since entries were last deleted. The
+// zero value is ready, and it is safe for concurrent use.
+type entryShares struct {
+	mu       sync.Mutex
+	appended map[batching.Flow]int64
+	exceeded bool
+}
+
+// take counts a command, unless its flow has already appended limit bytes.
+func (s *entryShares) take(f batching.Flow, bytes, limit int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.appended[f] >= limit {
+		s.exceeded = true
+		return false
+	}
+	if s.appended == nil {
+		s.appended = map[batching.Flow]int64{}
+	}
+	s.appended[f] += bytes
+	return true
+}
+
+// isExceeded reports whether take has failed since the last reset.
+func (s *entryShares) isExceeded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.exceeded
+}
+
+func (s *entryShares) reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.appended, s.exceeded = nil, false
+}
+
+// takeShare returns CodeOverloaded if the flow of c has used its share of the store. The share shrinks with the free
+// memory, as in fairqueue.MayTakeSlot. A flow that writes through all servers leaves more than half of that memory for
+// the next snapshot and for other flows.
+func (l *Log) takeShare(c *fsmpb.Command) error {
+	h, free := l.known.Load(), l.store.FreeBytes()
+	if h == nil || free == Unlimited {
+		return nil
+	}
+	flow := batching.FlowOf(c, l.machine)
+	share := max(minShareBytes, (free-reserveBytes(h))/int64(2*max(1, len(h.Servers))))
+	if flow.IsCluster() || l.shares.take(flow, int64(c.SizeVT()), share) {
+		return nil
+	}
+	return &session.Error{
+		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: fairqueue.ErrShed,
+		Message: "the caller's recent writes fill its share of the store; the request was not executed; " +
+			"if this persists, raise the store's memory limit",
+	}
+}
