@@ -2,6 +2,7 @@ package idp_test
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -185,11 +186,14 @@ func (f *fixture) wantSessions(want int) {
 type browser struct {
 	*fixture
 	cookies map[string]string
+	address string // "" = that of httptest
 }
 
-func (f *fixture) browser() *browser { return &browser{f, map[string]string{}} }
+func (f *fixture) browser() *browser { return &browser{fixture: f, cookies: map[string]string{}} }
 
-func (b *browser) clone() *browser { return &browser{b.fixture, maps.Clone(b.cookies)} }
+func (b *browser) clone() *browser {
+	return &browser{fixture: b.fixture, cookies: maps.Clone(b.cookies), address: b.address}
+}
 
 // get is a navigation that another site has caused.
 func (b *browser) get(address string) *httptest.ResponseRecorder {
@@ -209,6 +213,7 @@ func (b *browser) do(r *http.Request) *httptest.ResponseRecorder {
 	for name, value := range b.cookies {
 		r.AddCookie(&http.Cookie{Name: name, Value: value})
 	}
+	r.RemoteAddr = cmp.Or(b.address, r.RemoteAddr)
 	w := httptest.NewRecorder()
 	b.requests++
 	b.nodes[b.requests%len(b.nodes)].ServeHTTP(w, r)

@@ -208,25 +208,31 @@ func (c *Client) Finish(
 		return login, a.returnTo, c.reportUnavailable(err)
 	}
 	defer release()
-	auth, err := c.redeemCode(ctx, a, query.Get("code"))
-	if err != nil {
+	if login, err = c.loginForCode(ctx, a, query.Get("code"), r.Call.Address); err != nil {
 		c.provider.redemptions.countFailure(r.Call.Address)
+		return login, a.returnTo, err
 	}
+	c.provider.redemptions.countLogin(r.Call.Address, login.Identity.Subject)
+	return login, a.returnTo, nil
+}
+
+// loginForCode redeems an authorization code. It returns the errors of Finish.
+func (c *Client) loginForCode(ctx context.Context, a openAttempt, code string, from netip.Addr) (session.Login, error) {
+	auth, err := c.redeemCode(ctx, a, code)
 	switch {
 	case errors.Is(err, errCodeRefused):
-		return login, a.returnTo, errExpired()
+		return session.Login{}, errExpired()
 	case errors.Is(err, errRefused):
-		return login, a.returnTo, ErrDenied()
+		return session.Login{}, ErrDenied()
 	case errors.Is(err, errClientRejected):
 		c.provider.warn("an identity provider rejected the client", err)
-		return login, a.returnTo, errPermanent(errClientRejected.Error())
+		return session.Login{}, errPermanent(errClientRejected.Error())
 	case errors.Is(err, errInvalidIDToken):
-		return login, a.returnTo, c.reportMisconfigured(err)
+		return session.Login{}, c.reportMisconfigured(err)
 	case err != nil:
-		return login, a.returnTo, c.reportUnavailable(err)
+		return session.Login{}, c.reportUnavailable(err)
 	}
-	login, err = c.loginFor(auth, r.Call.Address, a.reauthenticate == strconv.FormatBool(true))
-	return login, a.returnTo, err
+	return c.loginFor(auth, from, a.reauthenticate == strconv.FormatBool(true))
 }
 
 // authentication is what a provider has stated in exchange for an authorization code.

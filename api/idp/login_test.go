@@ -283,14 +283,24 @@ func TestConsole_RequiresMappedRole(t *testing.T) {
 	b.want(b.get(site+"/console/policies"), http.StatusForbidden, "requires")
 }
 
-func TestLogin_ForgedCodesLeaveConnectionsForOthers(t *testing.T) {
+func TestLogin_CallbacksLeaveConnectionsForOthers(t *testing.T) {
 	t.Parallel()
 	const flood, share = 100, 16
-	for name, test := range map[string]struct{ subnets, earlierFailures int }{
-		"one subnet": {subnets: 1}, "many subnets": {subnets: flood, earlierFailures: flood},
+	for name, test := range map[string]struct{ subnets, earlierFailures, earlierLogins int }{
+		"one subnet": {subnets: 1}, "many new subnets": {subnets: flood},
+		"many subnets with failures": {subnets: flood, earlierFailures: flood},
+		"many subnets of one user":   {subnets: flood, earlierLogins: flood},
 	} {
 		f := newFixture(t)
 		f.nodes = f.nodes[:1]
+		f.browser().logIn()
+		for i := range test.earlierLogins {
+			f.setClaim("sub", "eve")
+			f.setClaim("preferred_username", "eve")
+			b := f.browser()
+			b.address = fmt.Sprintf("10.0.%d.9:1", i)
+			b.logIn()
+		}
 		attacker := f.browser()
 		callback := site + sitePath + "?code=forged&state=" + attacker.start(sitePath, "").Get("state")
 		sendForgedCode := func(i int) {
