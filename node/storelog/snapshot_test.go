@@ -170,7 +170,9 @@ func TestCapacity_OneCallerLeavesRoomForOthers(t *testing.T) {
 	if _, _, err := a.Submit(t.Context(), other); err != nil {
 		t.Errorf("another caller got %v", err)
 	}
-	testutil.Eventually(t, "a snapshot to renew the share", write)
+	for range 80 {
+		testutil.Eventually(t, "a snapshot to renew the share", write)
+	}
 }
 
 func TestCapacity_ReserveRejectsOnlyNewData(t *testing.T) {
