@@ -193,16 +193,7 @@ func TestProvider_KeyRotationAndOutage(t *testing.T) {
 	p.rotate("second")
 	now = now.Add(time.Minute)
 	both := map[string]any{"aud": []string{"web", "mobile"}, "sid": "7"}
-	// go-oidc briefly reuses the fetch for the previous token, which has the old keys.
-	for tries := 0; ; tries++ {
-		status, body := postToken(t, on, p.token(now, nil, both))
-		if status == http.StatusOK {
-			break
-		}
-		if tries == 1000 {
-			t.Fatalf("another key: %d %s", status, body)
-		}
-	}
+	want("another key", p.token(now, nil, both), http.StatusOK, "{}")
 	want("another kind", p.token(now, map[string]any{"typ": "at+jwt"}, nil), http.StatusBadRequest, "typ")
 	want("no algorithm", p.token(now, map[string]any{"alg": "none"}, nil), http.StatusBadRequest, "invalid_request")
 
@@ -213,6 +204,17 @@ func TestProvider_KeyRotationAndOutage(t *testing.T) {
 	if last.SID != "7" || last.Subject != "ada" || strings.Join(last.Realms, " ") != "customers drivers" ||
 		last.Token != s.ended[0].Token || !last.TokenExpiry.Equal(now.Add(2*time.Minute).Truncate(time.Second)) {
 		t.Errorf("ended %+v", last)
+	}
+}
+
+func TestProvider_ForgedTokensHideNoNewKey(t *testing.T) {
+	t.Parallel()
+	p := newProvider(t)
+	on := newProtocol(t, idp.Config{Issuers: []idp.Issuer{{URL: p.server.URL, ClientID: "web"}}}, &service{})
+	postToken(t, on, p.token(time.Now(), map[string]any{"kid": "?"}, nil))
+	p.rotate("second")
+	if status, body := postToken(t, on, p.token(time.Now(), nil, nil)); status != http.StatusOK {
+		t.Errorf("got %d %s, want the new key to be accepted", status, body)
 	}
 }
 

@@ -63,13 +63,12 @@ func (c *Client) idTokenClaims(ctx context.Context, metadata *oidc.Provider, tok
 	if raw == "" {
 		return nil, nil
 	}
-	token, err := metadata.Verifier(&oidc.Config{ClientID: c.id, Now: c.provider.config.Now}).Verify(ctx, raw)
-	var claims claimSet
-	if err != nil || token.Claims(&claims) != nil { // the library's message can contain claims
-		if failed := errors.Join(c.provider.documents.lastFetchError(), ctx.Err()); failed != nil {
-			return nil, failed
-		}
+	_, claims, err := c.provider.verifyToken(ctx, metadata, &oidc.Config{ClientID: c.id, Now: c.provider.config.Now}, raw)
+	if errors.Is(err, errUnverified) {
 		return nil, errInvalidIDToken
+	}
+	if err != nil {
+		return nil, err
 	}
 	if party := claims.text("azp"); party != "" && party != c.id {
 		return nil, errInvalidIDToken

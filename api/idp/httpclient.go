@@ -16,7 +16,7 @@ const (
 	maxConnections = 2 * revalidationBatch
 	// responseTTL is how long a response is cached. Any client can send tokens with unknown key IDs, and each would
 	// otherwise cause a request to the provider.
-	responseTTL = 5 * time.Second
+	responseTTL = time.Second
 	// maxCachedURLs bounds the cache of a provider whose URLs change. The cache is cleared when full.
 	maxCachedURLs = 8
 )
@@ -100,6 +100,7 @@ type cachedResponse struct {
 	// other connections to token requests.
 	mu       sync.Mutex
 	response bufferedResponse
+	began    time.Time // when its fetch began
 	expiry   time.Time // zero before the first fetch
 }
 
@@ -122,11 +123,20 @@ func (t *cachingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	cached.mu.Lock()
 	defer cached.mu.Unlock()
 	if !t.now().Before(cached.expiry) {
+		cached.began = t.now()
 		cached.response = t.transport.fetch(r)
 		cached.expiry = t.now().Add(responseTTL)
 		t.setLastFetchError(cached.response.err)
 	}
 	return cached.response.toHTTP(r)
+}
+
+// staleFor reports whether the response for url predates since, and for how long it stays in the cache.
+func (t *cachingTransport) staleFor(url string, since time.Time) (wait time.Duration, isStale bool) {
+	cached := t.entry(url)
+	cached.mu.Lock()
+	defer cached.mu.Unlock()
+	return cached.expiry.Sub(t.now()), cached.began.Before(since)
 }
 
 // entry returns the cache entry of a URL, which it creates if necessary.

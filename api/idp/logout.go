@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -81,14 +82,13 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 		return nil, p.reportKeysUnavailable(err)
 	}
 	// The library's audience check accepts only one client ID, but a provider may have several.
-	verifier := metadata.Verifier(&oidc.Config{SkipClientIDCheck: true, SkipExpiryCheck: true})
-	token, err := verifier.Verify(ctx, rawToken)
-	var claims claimSet
-	if err != nil || token.Claims(&claims) != nil { // the library's message can contain claims
-		if failed := p.documents.lastFetchError(); failed != nil {
-			return nil, p.reportKeysUnavailable(failed)
-		}
+	config := &oidc.Config{SkipClientIDCheck: true, SkipExpiryCheck: true}
+	token, claims, err := p.verifyToken(ctx, metadata, config, rawToken)
+	if errors.Is(err, errUnverified) {
 		return nil, errInvalidToken("the token's signature or algorithm is not the provider's, or a claim is malformed")
+	}
+	if err != nil {
+		return nil, p.reportKeysUnavailable(err)
 	}
 	if err := checkLogoutClaims(token, claims, p.config.Now()); err != nil {
 		return nil, err

@@ -40,6 +40,7 @@ type provider struct {
 	// discover fetches the discovery document under the node's context.
 	discover    func() (*oidc.Provider, error)
 	documents   *cachingTransport
+	cached      *http.Client // uses documents
 	transport   boundedTransport
 	uncached    *http.Client // for requests that carry credentials. Their contexts need a deadline
 	redemptions *redemptionQueue
@@ -85,9 +86,10 @@ func New(ctx context.Context, c Config) (*Providers, error) {
 func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	transport := newBoundedTransport(*c)
 	documents := &cachingTransport{transport: transport, now: c.Now, cache: map[string]*cachedResponse{}}
-	ctx = oidc.ClientContext(ctx, &http.Client{Transport: documents, Timeout: c.Timeout})
+	cached := &http.Client{Transport: documents, Timeout: c.Timeout}
+	ctx = oidc.ClientContext(ctx, cached)
 	return &provider{
-		issuer: issuer, config: c, documents: documents, transport: transport,
+		issuer: issuer, config: c, documents: documents, cached: cached, transport: transport,
 		redemptions: newRedemptionQueue(),
 		discover:    func() (*oidc.Provider, error) { return oidc.NewProvider(ctx, issuer) },
 		uncached: &http.Client{
