@@ -205,6 +205,9 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	if l.isStoreFull() && batching.CanGrowStoredData(c, l.machine) {
 		return nil, 0, errStoreFull()
 	}
+	if err := l.checkStagedSize(c); err != nil {
+		return nil, 0, err
+	}
 	if err := l.takeShare(c); err != nil {
 		return nil, 0, err
 	}

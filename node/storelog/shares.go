@@ -13,8 +13,12 @@ import (
 // The memory budget limits the data in a store, but not the log: overwrites can fill the store faster than snapshots
 // replace them. So each flow has a share of the free memory for its entries.
 
-// minShareBytes is the share of a flow in a store without free memory: enough for about 2,000 logouts.
-const minShareBytes = 256 << 10
+const (
+	// minShareBytes is the share of a flow in a store without free memory: enough for about 2,000 logouts.
+	minShareBytes = 256 << 10
+	// stagedPart of the store's memory is for one large command from each server.
+	stagedPart = 32
+)
 
 // entryShares counts the bytes that each flow has appended through this server since entries were last deleted. The
 // zero value is ready, and it is safe for concurrent use.
@@ -50,6 +54,20 @@ func (s *entryShares) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.appended, s.exceeded = nil, false
+}
+
+// checkStagedSize rejects the chunks of a command that is too large for the store. Snapshots contain the chunks that
+// the servers have staged, and the memory budget does not count them.
+func (l *Log) checkStagedSize(c *fsmpb.Command) error {
+	h, total := l.known.Load(), int64(c.GetChunk().GetTotal())
+	if h == nil || total == 0 {
+		return nil
+	}
+	if limit := l.store.CapacityBytes() / int64(stagedPart*max(1, len(h.Servers))); total > limit {
+		return session.TooLarge("", "the write has %d bytes, and the store's memory limit allows at most %d; "+
+			"write less at once, or raise that limit", total, limit)
+	}
+	return nil
 }
 
 // takeShare returns CodeOverloaded if the flow of c has used its share of the store. The share shrinks with the free

@@ -175,6 +175,20 @@ func TestCapacity_OneCallerLeavesRoomForOthers(t *testing.T) {
 	}
 }
 
+func TestCapacity_LimitsStagedCommands(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	store.SetLimit(32 << 20)
+	a := start(t, store, nil)
+	for total, want := range map[uint32]session.Code{1 << 20: "", 1<<20 + 1: session.CodeTooLarge} {
+		chunk := &fsmpb.Chunk{Id: 1, Total: total, Data: []byte("first")}
+		_, _, err := a.Submit(t.Context(), &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: chunk}})
+		if session.CodeOf(err) != want {
+			t.Errorf("a command of %d bytes got %v, want %q", total, err, want)
+		}
+	}
+}
+
 func TestCapacity_ReserveRejectsOnlyNewData(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
