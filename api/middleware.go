@@ -61,7 +61,7 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 	if r := c.Request(); !isCheck(r.Method, c.Path()) {
 		ctx, slot := contract.WithRequestSlot(r.Context(), requestKind(r.Method))
 		defer slot.Release()
-		c.SetRequest(r.WithContext(ctx))
+		c.SetRequest(r.WithContext(rt.withTurns(ctx, r)))
 	}
 	var code session.Code
 	if err := rt.callWithRecover(c, next); err != nil {
@@ -103,8 +103,9 @@ func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err er
 		forwardauth.SkipRequestBody(c)
 		return next(c)
 	}
-	if r := c.Request(); r.ContentLength != 0 && r.Body != nil {
-		held := rt.bodies.Reserve(c)
+	r := c.Request()
+	if r.ContentLength != 0 && r.Body != nil {
+		held := rt.bodies.Reserve(c, rt.subnetOf(r))
 		defer func() {
 			held.Release(r)
 			if err != nil && !held.Drained {
@@ -112,10 +113,15 @@ func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err er
 			}
 		}()
 	}
-	if rt.mounted[c.Path()] == nil && !rest.TakesBody(c.Request().Method, c.Path()) {
-		if err := httpx.RequireNoBody(c.Request()); err != nil {
-			return err
-		}
+	takesBody := rt.mounted[c.Path()] != nil || rest.TakesBody(r.Method, c.Path())
+	if takesBody && r.ContentLength != 0 {
+		return next(c) // httpx.ReadBody takes the turn
+	}
+	if err := httpx.RequireNoBody(r); err != nil {
+		return err
+	}
+	if err := contract.TakeTurn(r.Context()); err != nil {
+		return err
 	}
 	return next(c)
 }

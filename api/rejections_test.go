@@ -3,9 +3,6 @@ package api_test
 import (
 	"context"
 	"net/netip"
-	"runtime"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,45 +37,7 @@ func TestRejections_SlowDownOnlyUnsharedConnections(t *testing.T) {
 	}
 }
 
-func TestRejections_OnSharedConnectionsTakeTurns(t *testing.T) {
-	t.Parallel()
-	for _, viaProxy := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			h := newThrottlingFixture(t, viaProxy)
-			login := guessedLogin()
-			if !viaProxy {
-				login.key = h.trusted
-			}
-			var runnable, answered atomic.Int64
-			idle := make(chan struct{})
-			h.server.SetYield(func() {
-				runnable.Add(1)
-				<-idle
-			})
-			const waiting = 5
-			turns := runtime.GOMAXPROCS(0)
-			var clients sync.WaitGroup
-			for range turns + waiting {
-				clients.Go(func() {
-					wantProblem(t, h.do(login), 429, session.CodeThrottled)
-					answered.Add(1)
-				})
-				synctest.Wait()
-			}
-			if runnable.Load() != int64(turns) || answered.Load() != 0 {
-				t.Errorf("proxy %v: %d rejections are runnable and %d sent, want %d and 0",
-					viaProxy, runnable.Load(), answered.Load(), turns)
-			}
-			time.Sleep(time.Second)
-			synctest.Wait()
-			if answered.Load() != waiting {
-				t.Errorf("proxy %v: %d rejections were sent without a turn, want %d", viaProxy, answered.Load(), waiting)
-			}
-			close(idle)
-			clients.Wait()
-		})
-	}
-}
+var errThrottled = &session.Error{Code: session.CodeThrottled, Message: "too many attempts", RetryAfter: time.Second}
 
 // newThrottlingFixture returns a fixture whose service rejects every call.
 func newThrottlingFixture(t *testing.T, viaProxy bool) *fixture {
@@ -87,9 +46,7 @@ func newThrottlingFixture(t *testing.T, viaProxy bool) *fixture {
 			c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} // of httptest
 		}
 	})
-	h.service.SetHook(func(context.Context, string, contract.Call) error {
-		return &session.Error{Code: session.CodeThrottled, Message: "too many attempts", RetryAfter: time.Second}
-	})
+	h.service.SetHook(func(context.Context, string, contract.Call) error { return errThrottled })
 	return h
 }
 

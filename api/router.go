@@ -36,15 +36,15 @@ type router struct {
 	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 
-	rejections     fairqueue.RejectionPacer // of direct clients without a key
-	rejectionTurns *fairqueue.Semaphore     // of proxies and callers with a key
+	rejections   fairqueue.RejectionPacer // of direct clients without a key
+	requestTurns *fairqueue.Semaphore     // by subnet
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	c, forOperatorSocket := &s.config, kind == operatorSocket
 	h := &router{
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
-		rejectionTurns: newRejectionTurns(),
+		requestTurns: newRequestTurns(),
 	}
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{

@@ -49,7 +49,7 @@ func UnsupportedMediaType(field, message string) error {
 	return &StatusError{http.StatusUnsupportedMediaType, session.Invalid(field, "%s", message)}
 }
 
-// ReadBody reads the body into the buffer, up to the limit.
+// ReadBody reads the body into the buffer, up to the limit. It then waits for a turn, see contract.TakeTurn.
 func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 	if r.ContentLength > limit {
 		return errBodyTooLarge(limit)
@@ -59,8 +59,8 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 		return nil
 	}
 	defer WaitForClient(r)()
-	held.beginWaitingForClient(false)
-	defer held.endWaitingForClient()
+	held.beginWait(held.abortRead)
+	defer held.endWait()
 	b := (*buffer)[:0]
 	if !held.tryGrow(estimateHeaderBytes(r) + int64(cap(b))) {
 		return errBodyMemoryExhausted()
@@ -79,11 +79,11 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 		switch {
 		case int64(len(b)) > limit:
 			return errBodyTooLarge(limit)
-		case err != nil && !held.endWaitingForClient():
+		case err != nil && !held.endWait():
 			return errBodyMemoryExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
-			return nil
+			return held.awaitProcessing(r.Context())
 		case err != nil:
 			return errUnreadableBody()
 		}
@@ -107,15 +107,15 @@ func RequireNoBody(r *http.Request) error {
 	}
 	if r.ContentLength < 0 { // it may be empty
 		defer WaitForClient(r)()
-		held.beginWaitingForClient(false)
-		defer held.endWaitingForClient()
+		held.beginWait(held.abortRead)
+		defer held.endWait()
 		if !held.tryGrow(estimateHeaderBytes(r)) {
 			return errBodyMemoryExhausted()
 		}
 		var one [1]byte
 		n, err := io.ReadFull(r.Body, one[:])
 		switch {
-		case !held.endWaitingForClient():
+		case !held.endWait():
 			return errBodyMemoryExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true

@@ -2,13 +2,17 @@ package httpx
 
 import (
 	"container/list"
+	"context"
 	"io"
 	"net/http"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/labstack/echo/v4"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,15 +20,18 @@ import (
 // and responses being written.
 //
 // A client that stops sending its body or reading its response stalls its request. When the budget is exhausted, the
-// longest-stalled request is evicted, so slow clients cannot lock out others. A new body is rejected only if all bytes
-// belong to requests that are being processed.
+// longest-stalled request is evicted, so slow clients cannot lock out others. A request that is being processed cannot
+// be evicted, so each subnet has a share for those, as in fairqueue.MayTakeSlot.
 type BodyMemoryBudget struct {
 	Limit   int64 // in bytes
 	buffers sync.Pool
 
 	mu      sync.Mutex
 	held    int64
-	waiting list.List // reservations blocked on client I/O, longest wait first
+	waiting list.List // reservations blocked on client I/O or a turn, longest wait first
+
+	processing int64                // the part of held that requests had when their processing began
+	bySubnet   map[netip.Addr]int64 // of processing; no zero values
 }
 
 // BodyMemoryReservation is one request's share of the budget. It replaces the request's body.
@@ -32,20 +39,22 @@ type BodyMemoryReservation struct {
 	io.ReadCloser
 	budget *BodyMemoryBudget
 	writer http.ResponseWriter
+	subnet netip.Addr
 
 	// Guarded by budget.mu.
 	bytes   int64
-	element *list.Element // in budget.waiting; nil = not waiting for the client
-	writing bool          // waiting for the client to read rather than to send
+	element *list.Element // in budget.waiting; nil = not waiting
+	abort   func()        // ends that wait
 	evicted bool
+	share   int64 // its part of budget.processing
 
 	Drained bool // the body reached EOF; owned by the request's goroutine
 }
 
-// Reserve starts a request's reservation. The caller must call Release.
-func (b *BodyMemoryBudget) Reserve(c echo.Context) *BodyMemoryReservation {
+// Reserve starts the reservation of a request from subnet. The caller must call Release.
+func (b *BodyMemoryBudget) Reserve(c echo.Context, subnet netip.Addr) *BodyMemoryReservation {
 	r := c.Request()
-	h := &BodyMemoryReservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
+	h := &BodyMemoryReservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer, subnet: subnet}
 	r.Body = h
 	return h
 }
@@ -58,19 +67,60 @@ func (res *BodyMemoryReservation) Release(r *http.Request) {
 	res.budget.removeFromWaitingList(res)
 	res.budget.held -= res.bytes
 	res.bytes = 0
+	res.setShareLocked(0)
 }
 
-// beginWaitingForClient marks the request as waiting for the client to send its body or, if writing, to read the
-// response.
-func (res *BodyMemoryReservation) beginWaitingForClient(writing bool) {
+// takeShare counts the request as being processed, unless its subnet has used its share.
+func (res *BodyMemoryReservation) takeShare() error {
+	b := res.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !fairqueue.MayTakeSlot(int(b.bySubnet[res.subnet]), int(b.Limit-b.processing)) {
+		return errBodyMemoryExhausted()
+	}
+	res.setShareLocked(res.bytes)
+	return nil
+}
+
+func (res *BodyMemoryReservation) setShareLocked(bytes int64) {
+	b := res.budget
+	if b.bySubnet == nil {
+		b.bySubnet = map[netip.Addr]int64{}
+	}
+	b.processing += bytes - res.share
+	b.bySubnet[res.subnet] += bytes - res.share
+	if b.bySubnet[res.subnet] == 0 {
+		delete(b.bySubnet, res.subnet)
+	}
+	res.share = bytes
+}
+
+// awaitProcessing waits until a complete request may be processed. It can be evicted meanwhile, or a flood's queue
+// would hold the budget.
+func (res *BodyMemoryReservation) awaitProcessing(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	res.beginWait(cancel)
+	err := contract.TakeTurn(ctx)
+	if !res.endWait() {
+		return errBodyMemoryExhausted()
+	}
+	if err != nil {
+		return err
+	}
+	return res.takeShare()
+}
+
+// beginWait marks the request as stalled. An eviction calls abort, which must end the wait without blocking.
+func (res *BodyMemoryReservation) beginWait(abort func()) {
 	res.budget.mu.Lock()
 	defer res.budget.mu.Unlock()
 	res.budget.removeFromWaitingList(res)
-	res.writing, res.element = writing, res.budget.waiting.PushBack(res)
+	res.abort, res.element = abort, res.budget.waiting.PushBack(res)
 }
 
-// endWaitingForClient ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
-func (res *BodyMemoryReservation) endWaitingForClient() bool {
+// endWait ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
+func (res *BodyMemoryReservation) endWait() bool {
 	res.budget.mu.Lock()
 	defer res.budget.mu.Unlock()
 	res.budget.removeFromWaitingList(res)
@@ -94,8 +144,8 @@ func (res *BodyMemoryReservation) tryGrow(bytes int64) bool {
 // reserveWhileWriting reserves a response's bytes while write delivers them. A response is never rejected, because the
 // operation has already taken effect.
 func (res *BodyMemoryReservation) reserveWhileWriting(bytes int64, write func() error) error {
-	res.beginWaitingForClient(true)
-	defer res.endWaitingForClient()
+	res.beginWait(res.abortWrite)
+	defer res.endWait()
 	b := res.budget
 	b.mu.Lock()
 	b.evictSlowClients(res, bytes)
@@ -122,18 +172,20 @@ func (b *BodyMemoryBudget) evictSlowClients(requester *BodyMemoryReservation, by
 	return true
 }
 
-// abortSlowRequest aborts the wait for a client, which fails its request. Its bytes count as free immediately.
+// abortSlowRequest aborts the wait of a request, which fails it. Its bytes count as free immediately.
 func (res *BodyMemoryReservation) abortSlowRequest() {
 	res.budget.removeFromWaitingList(res)
 	res.budget.held -= res.bytes
 	res.bytes, res.evicted = 0, true
-	controller := http.NewResponseController(res.writer)
-	past := time.Unix(1, 0)
-	if res.writing {
-		_ = controller.SetWriteDeadline(past)
-	} else {
-		_ = controller.SetReadDeadline(past)
-	}
+	res.abort()
+}
+
+func (res *BodyMemoryReservation) abortRead() {
+	_ = http.NewResponseController(res.writer).SetReadDeadline(time.Unix(1, 0))
+}
+
+func (res *BodyMemoryReservation) abortWrite() {
+	_ = http.NewResponseController(res.writer).SetWriteDeadline(time.Unix(1, 0))
 }
 
 func (b *BodyMemoryBudget) removeFromWaitingList(h *BodyMemoryReservation) {

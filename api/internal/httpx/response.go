@@ -4,6 +4,7 @@ package httpx
 
 import (
 	"net/http"
+	"net/netip"
 	"strconv"
 
 	"github.com/labstack/echo/v4"
@@ -40,7 +41,7 @@ func (b *BodyMemoryBudget) WriteResponse(c echo.Context, status int, body []byte
 	}
 	held, reserved := c.Request().Body.(*BodyMemoryReservation)
 	if !reserved {
-		held = b.Reserve(c)
+		held = b.Reserve(c, netip.Addr{}) // a response takes no share
 		defer held.Release(c.Request())
 	}
 	return held.reserveWhileWriting(int64(len(body)), write)

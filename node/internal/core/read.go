@@ -57,6 +57,9 @@ type ReadPoint struct {
 // AwaitLinearizable waits until this node has applied every write that was acknowledged before the call.
 func (c *Core) AwaitLinearizable(ctx context.Context) (ReadPoint, error) {
 	index, timeMS, err := c.log.ConfirmRead(ctx)
+	if err == nil {
+		err = contract.TakeTurn(ctx)
+	}
 	return ReadPoint{Index: index, TimeMS: timeMS}, err
 }
 
@@ -84,6 +87,9 @@ func (c *Core) readMinIndex(ctx context.Context, token session.LogPosition) (Rea
 	}
 	if err := c.log.WaitApplied(ctx, index); err != nil {
 		return ReadPoint{}, errMinIndexTimeout()
+	}
+	if err := contract.TakeTurn(ctx); err != nil {
+		return ReadPoint{}, err
 	}
 	for {
 		if age, known := c.log.Staleness(); known && age <= MinIndexFreshness && !c.isExpiryLagging() {

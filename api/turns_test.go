@@ -1,0 +1,98 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
+)
+
+// newProxiedFixture returns a fixture whose requests come through a trusted proxy.
+func newProxiedFixture(t *testing.T, change func(*api.Config)) *fixture {
+	return newFixture(t, func(c *api.Config) {
+		c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} // of httptest
+		change(c)
+	})
+}
+
+func (r request) from(client string) request {
+	r.headers = map[string]string{"X-Forwarded-For": client}
+	return r
+}
+
+func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
+	t.Parallel()
+	for _, r := range []request{guessedLogin(), {method: "GET", target: "/v1/sessions"}} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newProxiedFixture(t, func(*api.Config) {})
+			h.service.SetHook(func(context.Context, string, contract.Call) error { return errThrottled })
+			var runnable atomic.Int64
+			idle := make(chan struct{})
+			h.server.SetYield(func() {
+				runnable.Add(1)
+				<-idle
+			})
+			share := int64(8 * runtime.GOMAXPROCS(0))
+			var clients sync.WaitGroup
+			for i := range 3 * share {
+				clients.Go(func() { h.do(r.from(fmt.Sprint("10.0.0.", i%200))) })
+			}
+			synctest.Wait()
+			clients.Go(func() { h.do(r.from("10.0.1.1")) })
+			synctest.Wait()
+			if got := runnable.Load(); got != share+1 {
+				t.Errorf("%s: %d requests are runnable, want %d of the flood and one other", r.method, got, share)
+			}
+			close(idle)
+			clients.Wait()
+		})
+	}
+}
+
+func TestTurns_FollowTheReadIndexExceptInChecks(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	var turns atomic.Int64
+	h.server.SetYield(func() { turns.Add(1) })
+	for target, want := range map[string]int64{"/v1/session": 0, "/v1/sessions": 2} {
+		turns.Store(0)
+		if w := h.do(request{method: "GET", target: target, key: h.admin}); w.StatusCode != 200 || turns.Load() != want {
+			t.Errorf("%s: got %d after %d turns, want 200 after %d", target, w.StatusCode, turns.Load(), want)
+		}
+	}
+}
+
+func TestBudget_OneSubnetLeavesRoomForOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newProxiedFixture(t, func(c *api.Config) { c.MaxHeldBytes = 2 * c.MaxOperatorBodyBytes })
+		var served atomic.Int64
+		respond := make(chan struct{})
+		h.service.SetHook(func(context.Context, string, contract.Call) error {
+			served.Add(1)
+			<-respond
+			return errThrottled
+		})
+		var clients sync.WaitGroup
+		send := func(client string) (isServed bool) {
+			before := served.Load()
+			clients.Go(func() { h.do(guessedLogin().from(client)) })
+			synctest.Wait()
+			return served.Load() > before
+		}
+		for send("10.0.0.1") {
+		}
+		if !send("10.0.1.1") {
+			t.Errorf("%d waiting requests of one subnet leave no room for another", served.Load())
+		}
+		close(respond)
+		clients.Wait()
+	})
+}

@@ -1,0 +1,20 @@
+package contract
+
+import "context"
+
+type turnKey struct{}
+
+// WithTurns returns the context of a request that shares the processors with those of other clients. take waits for
+// the client's next turn, as fairqueue.Semaphore.TakeTurn does.
+func WithTurns(ctx context.Context, take func(context.Context) error) context.Context {
+	return context.WithValue(ctx, turnKey{}, take)
+}
+
+// TakeTurn must follow each wait that can end for many requests at once, such as that for a read index. It returns at
+// once unless ctx is from WithTurns. Errors: CodeOverloaded.
+func TakeTurn(ctx context.Context) error {
+	if take, ok := ctx.Value(turnKey{}).(func(context.Context) error); ok {
+		return take(ctx)
+	}
+	return nil
+}
