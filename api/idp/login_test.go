@@ -293,7 +293,9 @@ func TestLogin_CallbacksLeaveConnectionsForOthers(t *testing.T) {
 	} {
 		f := newFixture(t)
 		f.nodes = f.nodes[:1]
-		f.browser().logIn()
+		user := f.browser()
+		user.address = "10.0.0.1:1" // in a subnet of the flood
+		user.clone().logIn()
 		for i := range test.earlierLogins {
 			f.setClaim("sub", "eve")
 			f.setClaim("preferred_username", "eve")
@@ -333,7 +335,7 @@ func TestLogin_CallbacksLeaveConnectionsForOthers(t *testing.T) {
 			requests.Go(func() { sendForgedCode(i) })
 		}
 		testutil.Eventually(t, "the forged codes to arrive", func() bool { return held.Load() >= share })
-		f.browser().logIn()
+		user.logIn()
 		if got := held.Load(); got != share {
 			t.Errorf("%s: forged codes hold %d requests at the provider, want %d", name, got, share)
 		}

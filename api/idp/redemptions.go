@@ -12,27 +12,29 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// maxKnownSubnets limits the subnets for which a redemptionQueue remembers a login. They take about 3 MiB.
-const maxKnownSubnets = 1 << 14
+// maxKnownNetworks limits the networks for which a redemptionQueue remembers a login. They take about 3 MiB.
+const maxKnownNetworks = 1 << 14
 
-// redemptionQueue shares a provider's requests for authorization codes, because any client can cause them. A subnet is
-// known once a login from it has succeeded at this node. A flood gets few flows, however many subnets it has:
+// redemptionQueue shares a provider's requests for authorization codes, because any client can cause them. A network
+// (IPv4 address, IPv6 /64) is known once a login from it has succeeded at this node. A flood gets few flows, however
+// many networks it has:
 //
-//  1. Known subnets without recent failures form one flow for each user who was the last to log in from them.
-//  2. The other known subnets form one flow for each tier of recent failures, and so do the unknown ones.
+//  1. Known networks without recent failures form one flow for each user who was the last to log in from them.
+//  2. The other known networks form one flow for each tier of their recent failures.
+//  3. Unknown networks form one flow for each tier of their subnets' recent failures.
 //
 // It is safe for concurrent use.
 type redemptionQueue struct {
 	slots *fairqueue.Semaphore
 
-	mu           sync.Mutex
-	failures     fairqueue.RecentAttempts
-	lastSubjects *simplelru.LRU[netip.Addr, string] // by known subnet
+	mu                             sync.Mutex
+	lastSubjects                   *simplelru.LRU[netip.Addr, string] // by known network
+	knownFailures, unknownFailures fairqueue.RecentAttempts           // by network, and by subnet
 }
 
 // newRedemptionQueue returns a queue that leaves half of the connections to revalidation.
 func newRedemptionQueue() *redemptionQueue {
-	lastSubjects, _ := simplelru.NewLRU[netip.Addr, string](maxKnownSubnets, nil) // fails only for a size below 1
+	lastSubjects, _ := simplelru.NewLRU[netip.Addr, string](maxKnownNetworks, nil) // fails only for a size below 1
 	return &redemptionQueue{
 		slots: fairqueue.NewSemaphore(maxConnections/2, "logins at the identity provider"), lastSubjects: lastSubjects,
 	}
@@ -40,33 +42,37 @@ func newRedemptionQueue() *redemptionQueue {
 
 // acquire waits for a slot, as fairqueue.Semaphore.Acquire does.
 func (q *redemptionQueue) acquire(ctx context.Context, client netip.Addr) (release func(), err error) {
-	return q.slots.Acquire(ctx, q.flowOf(clientnet.Subnet(client)))
+	return q.slots.Acquire(ctx, q.flowOf(client))
 }
 
-func (q *redemptionQueue) flowOf(subnet netip.Addr) string {
+func (q *redemptionQueue) flowOf(client netip.Addr) string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	tier := q.failures.Tier(subnet)
-	switch subject, known := q.lastSubjects.Peek(subnet); {
-	case !known:
-		return "unknown, tier " + strconv.Itoa(tier)
-	case tier > 0:
-		return "known, tier " + strconv.Itoa(tier)
-	default:
-		return "user " + subject
+	network := clientnet.Network(client)
+	subject, known := q.lastSubjects.Peek(network)
+	if !known {
+		return "unknown, tier " + strconv.Itoa(q.unknownFailures.Tier(clientnet.Subnet(client)))
 	}
+	if tier := q.knownFailures.Tier(network); tier > 0 {
+		return "known, tier " + strconv.Itoa(tier)
+	}
+	return "user " + subject
 }
 
 // countLogin records that a client's code belonged to a user who may log in.
 func (q *redemptionQueue) countLogin(client netip.Addr, subject string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.lastSubjects.Add(clientnet.Subnet(client), subject)
+	q.lastSubjects.Add(clientnet.Network(client), subject)
 }
 
 // countFailure records that a client's code could not be redeemed, or belonged to a user who may not log in.
 func (q *redemptionQueue) countFailure(client netip.Addr) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.failures.Add(clientnet.Subnet(client))
+	if network := clientnet.Network(client); q.lastSubjects.Contains(network) {
+		q.knownFailures.Add(network)
+		return
+	}
+	q.unknownFailures.Add(clientnet.Subnet(client))
 }
