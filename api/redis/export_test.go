@@ -16,11 +16,11 @@ func (s *Server) HoldReportSlot(t *testing.T, application string) {
 	t.Cleanup(release)
 }
 
-// SetOutputTurns replaces the turns for output and their pass through the run queue. No connection may be open.
-func (s *Server) SetOutputTurns(slots int, yield func()) {
+// SetIOTurns replaces the turns for output and their pass through the run queue. No connection may be open.
+func (s *Server) SetIOTurns(slots int, yield func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.outputTurns = fairqueue.NewSemaphore(slots, "connections")
+	s.ioTurns = fairqueue.NewSemaphore(slots, "connections")
 	s.yield = yield
 }
 

@@ -14,7 +14,7 @@ func TestOutput_TakesTurnsByItsSize(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	var turns atomic.Int64
-	h.server.SetOutputTurns(2, func() { turns.Add(1) })
+	h.server.SetIOTurns(2, func() { turns.Add(1) })
 	c, value := h.open(), strings.Repeat("x", 1<<20)
 	c.do("SET", "large", value)
 	if got := turns.Load(); got != 0 {
@@ -23,6 +23,28 @@ func TestOutput_TakesTurnsByItsSize(t *testing.T) {
 	c.do("GET", "large")
 	if got := turns.Load(); got != 8 {
 		t.Errorf("1 MiB took %d turns, want 8", got)
+	}
+}
+
+func TestInput_OfCrowdTakesTurns(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetIOTurns(2, func() { turns.Add(1) })
+	other, first := h.otherApplication().open(), h.open()
+	for range 127 {
+		h.open()
+	}
+	first.do("PING")
+	if got := turns.Load(); got != 0 {
+		t.Errorf("128 connections took %d turns", got)
+	}
+	h.open()
+	turns.Store(0)
+	first.do("PING")
+	other.do("PING")
+	if got := turns.Load(); got != 1 {
+		t.Errorf("got %d turns, want one for the crowd and none for the other application", got)
 	}
 }
 
@@ -35,7 +57,7 @@ func TestOutput_SubscribersWaitOutsideTheRunQueue(t *testing.T) {
 	resume := sync.OnceFunc(func() { close(busy) })
 	defer resume()
 	const share = 4
-	h.server.SetOutputTurns(2*share, func() {
+	h.server.SetIOTurns(2*share, func() {
 		runnable.Add(1)
 		<-busy
 	})

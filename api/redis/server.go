@@ -33,7 +33,7 @@ type Server struct {
 	metrics        *metrics
 	connections    *connlimit.Limiter
 	parseSlots     *fairqueue.Semaphore
-	outputTurns    *fairqueue.Semaphore
+	ioTurns        *fairqueue.Semaphore
 	yield          func()               // runtime.Gosched
 	reportSlots    *fairqueue.Semaphore // one for each application; see buildsReport
 	shares         *connectionShares
@@ -79,7 +79,7 @@ func New(config Config, service Service) (*Server, error) {
 	})
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")
 	s.parseSlots = newParseSlots()
-	s.outputTurns = newOutputTurns()
+	s.ioTurns = newIOTurns()
 	s.yield = runtime.Gosched
 	s.shares = newConnectionShares(s.config.MaxConnections)
 	if s.metrics, err = newMetrics(s); err != nil {

@@ -211,7 +211,7 @@ func (c *conn) confirmSubscriptions(r subscriptionBatch, names []keyspace.Reply,
 func (c *conn) deliverMessages() {
 	if s := c.subscriber; s != nil && c.canSendReplies() {
 		if s.backlog.Load() > 0 { // one message can have woken all connections of the application
-			c.awaitOutputTurn()
+			c.awaitIOTurn()
 		}
 		s.broker.fanOutPendingMessages()
 		checked := false

@@ -5,8 +5,13 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// longPipeline is the number of commands in one read from which a connection parses in turns.
-const longPipeline = 16
+const (
+	// longPipeline is the number of commands in one read from which a connection parses in turns.
+	longPipeline = 16
+	// crowd is the number of an application's connections above which each read takes a turn. A shorter pipeline can take
+	// half a millisecond without ever waiting, for example if all its commands are rejected.
+	crowd = 128
+)
 
 // newParseSlots returns the semaphore for parsing long pipelines. One application gets all processors but one.
 //
@@ -16,12 +21,16 @@ func newParseSlots() *fairqueue.Semaphore {
 	return fairqueue.NewProcessorSemaphore("pipelines")
 }
 
-// noteRead takes a turn for a well-filled buffer, which may hold nothing but empty lines. Larger reads go straight into
-// a value, and need no parsing.
+// noteRead takes a turn for a well-filled buffer, which may hold nothing but empty lines, and for the short reads of a
+// crowd. Larger reads go straight into a value, and need no parsing.
 func (c *conn) noteRead(bytes int) {
 	c.parsed = 0
-	if bytes > resp.BufferSize/2 && bytes <= resp.BufferSize {
+	switch {
+	case bytes == 0 || bytes > resp.BufferSize:
+	case bytes > resp.BufferSize/2:
 		c.beginTurn()
+	case c.releaseTurn == nil && c.app != nil && c.app.connectionCount() > crowd:
+		c.awaitIOTurn()
 	}
 }
 
