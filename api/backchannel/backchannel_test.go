@@ -195,6 +195,7 @@ func TestProvider_KeyRotationAndOutage(t *testing.T) {
 	both := map[string]any{"aud": []string{"web", "mobile"}, "sid": "7"}
 	want("another key", p.token(now, nil, both), http.StatusOK, "{}")
 	want("another kind", p.token(now, map[string]any{"typ": "at+jwt"}, nil), http.StatusBadRequest, "typ")
+	want("a large header", p.token(now, map[string]any{"a": make([]int, 64)}, nil), http.StatusBadRequest, "too many")
 	want("no algorithm", p.token(now, map[string]any{"alg": "none"}, nil), http.StatusBadRequest, "invalid_request")
 
 	if len(s.ended) != 2 {

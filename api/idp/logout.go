@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/jwtlimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -68,6 +69,9 @@ func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*cont
 // algorithm and iss. Its VerifyLogout requires exp, which the specification added in its errata of 2023, and which Ory
 // Hydra, Glewlwyd and LemonLDAP::NG omit.
 func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*contract.ProviderLogout, error) {
+	if !jwtlimit.HasSmallHeader(rawToken) {
+		return nil, errInvalidToken("the token's header is malformed, or has too many values")
+	}
 	var header struct {
 		Type string `json:"typ"`
 	}
