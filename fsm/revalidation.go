@@ -133,6 +133,21 @@ func (s *state) shareTokensOfLogin(created sessionSlot, m *fsmpb.ProviderSession
 	}
 }
 
+// sharedTokenWork is the processor time for replacing the tokens of one session, in three indexes and the arena.
+const sharedTokenWork = 10 * time.Microsecond
+
+// TokenSharingWork returns the processor time that a user's next login takes if it shares its tokens.
+func (m *Machine) TokenSharingWork(user string) time.Duration {
+	return withReadLock(m, func(s *state) time.Duration {
+		slot := s.users.find(user)
+		if slot == 0 {
+			return 0
+		}
+		treap, roots := s.sessions.treap(ofUser), s.users.links.At(slot).roots
+		return time.Duration(min(treap.size(roots[0])+treap.size(roots[1]), MaxIdentityRevocations)) * sharedTokenWork
+	})
+}
+
 // otherSessionsOfSubject returns the other active sessions that a provider's user has from logins with the same
 // subject. It examines the newest MaxIdentityRevocations sessions of the subject.
 func (s *state) otherSessionsOfSubject(of sessionSlot) (others []sessionSlot) {

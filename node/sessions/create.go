@@ -76,7 +76,7 @@ func (s *LoginService) submitCreateSession(
 		if known.KeyFormat != session.KeyNative {
 			create.KeyFormat = fsm.KeyFormatToProto(known.KeyFormat)
 		}
-		result, index, err = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
+		result, index, err = s.submitLogin(ctx, create)
 		switch {
 		case errors.Is(err, fsm.OutdatedPolicy):
 			params++

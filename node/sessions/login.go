@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/node/internal/core"
@@ -35,6 +36,7 @@ type LoginService struct {
 	logins      *prometheus.CounterVec
 
 	providerPrefixes []string
+	tokenSharing     *fairqueue.Semaphore // by user
 }
 
 // Login creates a session and returns its key. The user is authenticated by password or digest; for a trusted or

@@ -1,9 +1,12 @@
 package sessions
 
 import (
+	"context"
+
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -19,6 +22,21 @@ func (s *LoginService) providerLogin(l *session.Login) *fsmpb.ExternalLogin {
 		AuthMs: max(1, now-max(0, p.AuthAge.Milliseconds())), SharesTokens: p.SharesTokens,
 		Pin: &fsmpb.Pin{Issuer: l.Identity.Issuer, Subject: l.Identity.Subject},
 	}
+}
+
+// submitLogin submits a login. One that shares its tokens rewrites the user's other sessions, so a node sends one of
+// those at a time for each user, and declares that work.
+func (s *LoginService) submitLogin(ctx context.Context, create *fsmpb.CreateSession) (*fsmpb.Result, uint64, error) {
+	if create.GetExternal().GetSharesTokens() {
+		release, err := s.tokenSharing.Acquire(ctx, create.User)
+		if err != nil {
+			s.core.CountShed(fsm.KeyOwner{Name: create.User})
+			return nil, 0, err
+		}
+		defer release()
+		ctx = batching.WithWork(ctx, s.fsm.TokenSharingWork(create.User))
+	}
+	return s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
 }
 
 var rejectionReasons = map[contract.RejectionReason]fsmpb.LoginFailed_Reason{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
@@ -76,7 +77,7 @@ func New(c Config) *Sessions {
 			core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, authorizer: c.Authorizer, keys: c.Keys,
 			passwords: c.Passwords, throttle: c.Throttle, responses: responses, credentials: credentials, local: local,
 			limits: c.Attributes, owner: c.Owner, random: c.Random, logins: metrics.logins,
-			providerPrefixes: c.ProviderPrefixes,
+			providerPrefixes: c.ProviderPrefixes, tokenSharing: fairqueue.NewFlowLimit(1, "logins of this user"),
 		},
 		CheckService: &CheckService{
 			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses,
