@@ -208,6 +208,7 @@ func (c *Client) Finish(
 		return login, a.returnTo, c.reportUnavailable(err)
 	}
 	defer release()
+	ctx = contract.WithoutTurns(ctx)
 	if login, err = c.loginForCode(ctx, a, query.Get("code"), r.Call.Address); err != nil {
 		c.provider.redemptions.countFailure(r.Call.Address)
 		return login, a.returnTo, err

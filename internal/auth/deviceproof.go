@@ -21,6 +21,8 @@ const (
 	deviceTokenType = "dbsc+jwt"
 	minRSABits      = 2048
 	maxRSABits      = 4096
+	// maxRSAExponent is the exponent that browsers use. The largest valid one triples the time for a signature.
+	maxRSAExponent = 65537
 )
 
 var errInvalidDeviceProof = errors.New("verify a device's proof: invalid key, format or signature")
@@ -77,7 +79,7 @@ func isValidDeviceKey(key any) bool {
 		return k.Curve == elliptic.P256()
 	case *rsa.PublicKey:
 		bits := k.N.BitLen()
-		return bits >= minRSABits && bits <= maxRSABits
+		return bits >= minRSABits && bits <= maxRSABits && k.E <= maxRSAExponent
 	}
 	return false
 }

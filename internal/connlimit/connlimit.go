@@ -40,8 +40,8 @@ type Limits struct {
 	// Add waits meanwhile, and further connections stay in the listen backlog. 0 means no protection.
 	MinAge time.Duration
 	// IdleBytes bounds what connections have received without being in use, such as unfinished headers. While the sum
-	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than IdleBytes.
-	// 0 means no limit.
+	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than half of
+	// IdleBytes. 0 means no limit.
 	IdleBytes int64
 	// TLS says that connections begin with a TLS handshake. Until one is in use or pinned, each read waits for a turn.
 	TLS bool

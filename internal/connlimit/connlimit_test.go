@@ -171,14 +171,17 @@ func TestSet_BoundsBytesOfIdleConnections(t *testing.T) {
 		}
 		return c
 	}
-	receive("small", 100)
+	receive("small", 50)
+	receive("average", 100)
 	receive("complete", 800).SetInUse(true)
 	receive("closed", 800).Close()
 	receive("old", 400)
 	receive("new", 400)
 	p.wantClosed("closed")
 	receive("newest", 400)
-	p.wantClosed("closed", "old")
+	p.wantClosed("closed", "average")
+	receive("last", 400)
+	p.wantClosed("closed", "average", "old")
 }
 
 func TestSet_EvictsSlowRequestButNoStream(t *testing.T) {

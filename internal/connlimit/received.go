@@ -29,7 +29,7 @@ func (c *Conn) countReceived(bytes int64) {
 	if lim.limits.IdleBytes == 0 || total <= lim.limits.IdleBytes*int64(lim.limits.Total) {
 		return
 	}
-	if victim := lim.removeOldestAboveIdleBytes(c); victim != nil {
+	if victim := lim.removeOldestLargeInput(c); victim != nil {
 		lim.evicted.Add(1)
 		_ = victim.close()
 	}
@@ -37,12 +37,13 @@ func (c *Conn) countReceived(bytes int64) {
 
 func (c *Conn) forgetReceived() { c.limiter.received.Add(-c.received.Swap(0)) }
 
-// removeOldestAboveIdleBytes spares reader, whose request may be complete with the bytes that it has just read.
-func (lim *Limiter) removeOldestAboveIdleBytes(reader *Conn) *Conn {
+// removeOldestLargeInput spares reader, whose request may be complete with the bytes that it has just read. Large means
+// half of Limits.IdleBytes: otherwise a flood could fill the budget with connections that are never evicted.
+func (lim *Limiter) removeOldestLargeInput(reader *Conn) *Conn {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()
 	for e := lim.all.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*Conn); c != reader && c.received.Load() > lim.limits.IdleBytes {
+		if c := e.Value.(*Conn); c != reader && c.received.Load() > lim.limits.IdleBytes/2 {
 			lim.removeLocked(c)
 			return c
 		}

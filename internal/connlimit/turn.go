@@ -20,7 +20,7 @@ const (
 	// pacedBytes is the input that a connection in use may read between two turns: one full TLS record.
 	pacedBytes = 16 << 10
 	// crowd is the number of open connections above which short requests need turns, too.
-	crowd = 512
+	crowd = 128
 )
 
 func newTurns(perProcessor int) *fairqueue.Semaphore {

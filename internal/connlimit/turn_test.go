@@ -71,8 +71,8 @@ func TestTurns_AreTakenForShortRequestsOfACrowd(t *testing.T) {
 	for range 600 {
 		_ = read(p.connect("client", "192.0.2.1"), 100)
 	}
-	if turns != 600-512 {
-		t.Errorf("got %d turns, want one for each connection beyond 512", turns)
+	if turns != 600-128 {
+		t.Errorf("got %d turns, want one for each connection beyond 128", turns)
 	}
 }
 

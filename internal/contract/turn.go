@@ -10,6 +10,10 @@ func WithTurns(ctx context.Context, take func(context.Context) error) context.Co
 	return context.WithValue(ctx, turnKey{}, take)
 }
 
+// WithoutTurns returns the context for work that holds a scarce slot. That slot bounds the work, and its holder must
+// not wait behind the other requests of a flood.
+func WithoutTurns(ctx context.Context) context.Context { return context.WithValue(ctx, turnKey{}, nil) }
+
 // TakeTurn must follow each wait that can end for many requests at once, such as that for a read index. It returns at
 // once unless ctx is from WithTurns. Errors: CodeOverloaded.
 func TakeTurn(ctx context.Context) error {

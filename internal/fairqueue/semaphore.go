@@ -15,15 +15,24 @@ import (
 // slotCost is the cost of every request for a slot. It is large enough for serviceRate to halve it without rounding.
 const slotCost = time.Millisecond
 
+const (
+	// slowTurn is the longest pass through the run queue that leaves Raft time for the few passes of a heartbeat.
+	slowTurn = 50 * time.Millisecond
+	// minTurnsPart of the slots is never withheld, because other work can make the turns slow.
+	minTurnsPart = 8
+)
+
 // Semaphore limits concurrent work, and shares its slots between flows. Its methods are safe for concurrent use.
 type Semaphore struct {
-	work    string
-	perFlow int
+	work        string
+	perFlow     int
+	maxWithheld int
 
-	mu      sync.Mutex
-	free    int
-	held    map[string]int // by flow
-	waiting Queue[string, slotRequest]
+	mu       sync.Mutex
+	free     int
+	withheld int            // slots that are neither free nor held; see TakeTurn
+	held     map[string]int // by flow
+	waiting  Queue[string, slotRequest]
 }
 
 // slotRequest is a caller that waits for a slot.
@@ -35,7 +44,11 @@ type slotRequest struct {
 // NewSemaphore returns a Semaphore with the given number of slots, at least 1. One flow gets at most half of them,
 // rounded up. work is a plural noun for error messages, such as "scripts".
 func NewSemaphore(slots int, work string) *Semaphore {
-	return &Semaphore{work: work, perFlow: math.MaxInt, free: max(1, slots), held: map[string]int{}}
+	slots = max(1, slots)
+	return &Semaphore{
+		work: work, perFlow: math.MaxInt, maxWithheld: max(0, slots-max(2, slots/minTurnsPart)),
+		free: slots, held: map[string]int{},
+	}
 }
 
 // NewProcessorSemaphore returns a Semaphore for work that only computes. One flow gets all processors but one, and at
@@ -73,14 +86,33 @@ func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), e
 // holds a slot of its flow while it passes through the run queue once. On an idle node that takes no time. On a busy
 // one the slots fill, and further goroutines wait in the fair queue instead of the run queue. The slot is free again
 // before the computation starts, so a client that stalls cannot keep it.
+//
+// The right number of slots depends on the computations and on the processor time that the node gets. So each slow turn
+// withholds a slot, and each fast one returns one.
 func (s *Semaphore) TakeTurn(ctx context.Context, flow string, yield func()) error {
 	release, err := s.Acquire(ctx, flow)
 	if err != nil {
 		return err
 	}
 	defer release()
+	began := time.Now()
 	yield()
+	s.adaptSlots(time.Since(began))
 	return nil
+}
+
+// adaptSlots precedes the release of a turn's slot, which grants any slot that has become free.
+func (s *Semaphore) adaptSlots(took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case took > slowTurn && s.withheld < s.maxWithheld:
+		s.withheld++
+		s.free--
+	case took <= slowTurn && s.withheld > 0:
+		s.withheld--
+		s.free++
+	}
 }
 
 // slot is a granted slot. It needs fewer allocations than sync.OnceFunc, and every Redis command takes one.

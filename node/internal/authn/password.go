@@ -92,7 +92,7 @@ func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (Passwor
 		return PasswordResult{}, contract.AsError("wait in password queue", err)
 	}
 	defer done()
-	checked, err := pw.verifyCredentials(auth.WithCaller(ctx, caller), c)
+	checked, err := pw.verifyCredentials(auth.WithCaller(contract.WithoutTurns(ctx), caller), c)
 	if err != nil {
 		if !IsSecondFactorOutstanding(err) {
 			queue.CountFailure(caller)
