@@ -117,13 +117,8 @@ func (o pressureOptions) measureCase(
 	if err != nil {
 		return fmt.Errorf("prepare: %w", err)
 	}
-	var atCapacity bystanderStats
 	if c.multiple > 0 {
-		var bystanders sync.WaitGroup // they run for both measurements, so that only the overload differs
-		bystanders.Go(func() { atCapacity = b.run(ctx, o.period) })
-		row.Capacity, err = o.measureCapacity(ctx, newCaller)
-		bystanders.Wait()
-		if err != nil {
+		if row.Capacity, err = o.measureCapacity(ctx, newCaller); err != nil {
 			return err
 		}
 	}
@@ -147,8 +142,6 @@ func (o pressureOptions) measureCase(
 	}
 	stop() // first, or bystanders that a server starves would prolong the case
 	row.Bystanders = <-seen
-	row.Bystanders.Errors += atCapacity.Errors
-	row.Bystanders.FirstError = cmp.Or(atCapacity.FirstError, row.Bystanders.FirstError)
 	work.Wait()
 	row.Sent, row.Unknown = requests.sent.Load(), requests.byOutcome[unknown].Load()
 	return errors.Join(err, memoryErr)
