@@ -19,7 +19,7 @@ const (
 // status 431, and without waiting for its body.
 func limitHeaderFields(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fields := 0
+		fields := len(r.Trailer) // net/http makes a map of the names that the field Trailer announces
 		for _, values := range r.Header {
 			fields += len(values)
 		}
@@ -27,7 +27,7 @@ func limitHeaderFields(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		r.Header = http.Header{} // the connection keeps the request until it has closed
+		r.Header, r.Trailer = http.Header{}, nil // the connection keeps the request until it has closed
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now())
 		w.Header().Set("Connection", "close")
 		http.Error(w, "431 Request Header Fields Too Large", http.StatusRequestHeaderFieldsTooLarge)

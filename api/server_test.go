@@ -188,11 +188,20 @@ func TestReadyz(t *testing.T) {
 // The response does not wait for the body, so the connection does not keep the header's memory.
 func TestHeaders_TooManyFieldsAreRejected(t *testing.T) {
 	t.Parallel()
-	conn := connect(t, serve(t, newFixture(t, longTimeouts)))
-	fields := strings.Repeat("X-A: b\r\n", 200)
-	fmt.Fprintf(conn, "POST /v1/sessions HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n%s\r\n", fields)
-	if all, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(all), "HTTP/1.1 431") {
-		t.Errorf("got %q and %v, want status 431 and a closed connection", all, err)
+	address := serve(t, newFixture(t, longTimeouts))
+	trailers := make([]string, 201)
+	for i := range trailers {
+		trailers[i] = fmt.Sprint("X-", i)
+	}
+	for name, fields := range map[string]string{
+		"headers":  "Content-Length: 9\r\n" + strings.Repeat("X-A: b\r\n", 200),
+		"trailers": "Transfer-Encoding: chunked\r\nTrailer: " + strings.Join(trailers, ",") + "\r\n",
+	} {
+		conn := connect(t, address)
+		fmt.Fprintf(conn, "POST /v1/sessions HTTP/1.1\r\nHost: x\r\n%s\r\n", fields)
+		if all, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(all), "HTTP/1.1 431") {
+			t.Errorf("%s: got %q and %v, want status 431 and a closed connection", name, all, err)
+		}
 	}
 }
 
