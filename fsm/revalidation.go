@@ -133,10 +133,10 @@ func (s *state) shareTokensOfLogin(created sessionSlot, m *fsmpb.ProviderSession
 	}
 }
 
-// sharedTokenWork is the processor time for replacing the tokens of one session, in three indexes and the arena.
+// sharedTokenWork estimates the processor time for replacing the tokens of one session. No benchmark measures it.
 const sharedTokenWork = 10 * time.Microsecond
 
-// TokenSharingWork returns the processor time that a user's next login takes if it shares its tokens.
+// TokenSharingWork estimates the processor time that a user's next login takes if it shares its tokens.
 func (m *Machine) TokenSharingWork(user string) time.Duration {
 	return withReadLock(m, func(s *state) time.Duration {
 		slot := s.users.find(user)

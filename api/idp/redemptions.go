@@ -12,7 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// maxKnownNetworks limits the networks for which a redemptionQueue remembers a login. They take about 3 MiB.
+// maxKnownNetworks limits the networks for which a redemptionQueue remembers a login.
 const maxKnownNetworks = 1 << 14
 
 // redemptionQueue shares a provider's requests for authorization codes, because any client can cause them. A network

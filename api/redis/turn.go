@@ -8,8 +8,8 @@ import (
 const (
 	// longPipeline is the number of commands in one read from which a connection parses in turns.
 	longPipeline = 16
-	// crowd is the number of an application's connections above which each read takes a turn. A shorter pipeline can take
-	// half a millisecond without ever waiting, for example if all its commands are rejected.
+	// crowd is the number of an application's connections above which each read takes a turn. A shorter pipeline may
+	// never wait otherwise, for example if all its commands are rejected.
 	crowd = 128
 )
 

@@ -21,7 +21,7 @@ const (
 	deviceTokenType = "dbsc+jwt"
 	minRSABits      = 2048
 	maxRSABits      = 4096
-	// maxRSAExponent is the exponent that browsers use. The largest valid one triples the time for a signature.
+	// maxRSAExponent is the exponent that browsers use. A larger one makes verification slower.
 	maxRSAExponent = 65537
 )
 
