@@ -418,13 +418,20 @@ func TestLocalAttributes_PrunedAfterSnapshot(t *testing.T) {
 	}
 	awaitSnapshot(t, c.dirs[0], status.Applied-50)
 	c.heal()
-	testutil.Eventually(t, "node 3 to forget the session that has ended", func() error {
+	// The leader may compact its log again during the first snapshot. Node 3 then rejects reads while it loads a second.
+	var kept session.Attributes
+	testutil.Eventually(t, "node 3 to catch up and to forget the session that has ended", func() error {
 		if got := c.nodes[2].LocalAttributes(); got != 1 {
 			return fmt.Errorf("it has attributes of %d", got)
 		}
+		got, err := c.nodes[2].Peek(ctx, with(stays.Key))
+		if err != nil {
+			return err
+		}
+		kept = got.Attributes
 		return nil
 	})
-	if got := c.attributesAt(2, stays.Key); got != "map[b:1]" {
+	if got := fmt.Sprintf("%s", kept); got != "map[b:1]" {
 		t.Errorf("the session that lives has %s", got)
 	}
 }
