@@ -22,6 +22,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 	"github.com/hydrastore/hydrastore/internal/progress"
+	"github.com/hydrastore/hydrastore/internal/watermark"
 )
 
 // Cluster is one node of a replicated state machine. Its methods are safe for concurrent use unless noted otherwise.
@@ -37,7 +38,7 @@ type Cluster struct {
 
 	fsm         *raftFSM
 	table       *memberTable
-	applied     *appliedIndex
+	applied     *watermark.Index
 	readBarrier *readBarrier
 	leadership  *leadershipState
 	peers       *peerTracker
@@ -92,7 +93,7 @@ func Open(cfg Config, sm StateMachine) (*Cluster, error) {
 		runID:       newRandomID(),
 		log:         cfg.Logger,
 		table:       newMemberTable(),
-		applied:     new(appliedIndex),
+		applied:     new(watermark.Index),
 		readBarrier: new(readBarrier),
 		leadership:  newLeadershipState(),
 		peers:       newPeerTracker(),
@@ -333,12 +334,12 @@ func (c *Cluster) Term() uint64 {
 // Proposal or some node's AppliedIndex, because the log also holds entries that the state machine never sees. It
 // returns the context's error or ErrClosed.
 func (c *Cluster) WaitApplied(ctx context.Context, index uint64) error {
-	return c.applied.wait(ctx, index)
+	return c.applied.Wait(ctx, index)
 }
 
 // AppliedIndex returns the index of the last entry that the state machine has
 // applied. Everything up to it is visible when this returns.
-func (c *Cluster) AppliedIndex() uint64 { return c.applied.load() }
+func (c *Cluster) AppliedIndex() uint64 { return c.applied.Load() }
 
 // CommitIndex returns the last index that this node knows to be committed. The state machine may never see that entry,
 // so do not pass it to WaitApplied.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"github.com/hydrastore/hydrastore/internal/progress"
+	"github.com/hydrastore/hydrastore/internal/watermark"
 )
 
 // The first byte of every log command is its kind.
@@ -32,7 +33,7 @@ type raftFSM struct {
 	self        string
 	clusterID   func() string
 	table       *memberTable
-	applied     *appliedIndex
+	applied     *watermark.Index
 	readBarrier *readBarrier
 	// established and configured are called when a new leader's announcement entry or a Raft configuration is applied,
 	// respectively.
@@ -100,7 +101,7 @@ func (f *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 		}
 		return responses
 	}
-	f.applied.advance(max(f.index, f.applied.load()))
+	f.applied.Store(max(f.index, f.applied.Load()))
 	f.loading.Advance(int64(f.index - before))
 	return responses
 }
@@ -223,6 +224,6 @@ func (f *raftFSM) Restore(source io.ReadCloser) error {
 	}
 	f.configIndex.Store(f.index)
 	f.readBarrier.recordSnapshot(f.index)
-	f.applied.advance(max(f.index, f.applied.load()))
+	f.applied.Store(max(f.index, f.applied.Load()))
 	return nil
 }

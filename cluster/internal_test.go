@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"github.com/hydrastore/hydrastore/internal/progress"
+	"github.com/hydrastore/hydrastore/internal/watermark"
 )
 
 // recordingFSM is a StateMachine that records its calls.
@@ -71,7 +71,8 @@ func (s *sink) Cancel() error { s.canceled = true; return nil }
 func testMachine(sm StateMachine) (*raftFSM, *[]error) {
 	var fatal []error
 	return &raftFSM{
-		sm: sm, self: "a", clusterID: func() string { return "c1" }, table: newMemberTable(), applied: new(appliedIndex),
+		sm: sm, self: "a", clusterID: func() string { return "c1" }, table: newMemberTable(),
+		applied: new(watermark.Index),
 		readBarrier: new(readBarrier), loading: new(progress.Tracker), restoring: func() {},
 		established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { fatal = append(fatal, err) },
@@ -116,7 +117,7 @@ func TestMachine_AppliesInOrder(t *testing.T) {
 	if !slices.Equal(s.calls, want) {
 		t.Errorf("calls = %q, want %q", s.calls, want)
 	}
-	if got := m.applied.load(); got != 8 {
+	if got := m.applied.Load(); got != 8 {
 		t.Errorf("applied index %d, want 8: the configuration entry counts", got)
 	}
 	if len(*fatal) > 0 {
@@ -139,7 +140,7 @@ func TestMachine_StopsOnFailure(t *testing.T) {
 		if len(*fatal) != 1 || responses[0] == nil {
 			t.Errorf("%s: fatal %v, result %v", name, *fatal, responses[0])
 		}
-		if response := m.Apply(command(5, 1, "z")); response == nil || m.applied.load() != 3 || len(s.calls) != 1 {
+		if response := m.Apply(command(5, 1, "z")); response == nil || m.applied.Load() != 3 || len(s.calls) != 1 {
 			t.Errorf("%s: entries are applied after the failure: %v", name, s.calls)
 		}
 		if _, err := m.Snapshot(); err == nil {
@@ -183,7 +184,7 @@ func TestSnapshot_IncludesMembersAndLeadership(t *testing.T) {
 	if err := n.Restore(io.NopCloser(bytes.NewReader(first))); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := n.applied.load(), uint64(7); got != want {
+	if got, want := n.applied.Load(), uint64(7); got != want {
 		t.Errorf("applied index %d, want %d", got, want)
 	}
 	if n.table.get("a").GetName() != "name of a" || n.table.get("b") != nil || !n.table.isRemoved("b") {
@@ -265,44 +266,6 @@ func TestSnapshot_CancelsSinkOnFailure(t *testing.T) {
 	if err := (&fsmSnapshot{header: new(clusterpb.SnapshotHeader), app: brokenApp{}}).Persist(&out); err == nil ||
 		!out.canceled {
 		t.Errorf("persist: %v, canceled %v", err, out.canceled)
-	}
-}
-
-func TestAppliedIndex_WakesWaiters(t *testing.T) {
-	t.Parallel()
-	var a appliedIndex
-	results := make(chan error, 3)
-	for _, index := range []uint64{5, 7, 9} {
-		go func() { results <- a.wait(t.Context(), index) }()
-	}
-	for waiting := 0; waiting < 3; { // all must be waiting before the index advances
-		a.mu.Lock()
-		waiting = len(a.waiters)
-		a.mu.Unlock()
-	}
-	a.advance(7)
-	for range 2 {
-		if err := <-results; err != nil {
-			t.Errorf("wait: %v", err)
-		}
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := a.wait(ctx, 8); !errors.Is(err, context.Canceled) {
-		t.Errorf("wait with an ended context: %v", err)
-	}
-	if err := a.wait(ctx, 7); err != nil {
-		t.Errorf("wait for what is applied: %v", err)
-	}
-	a.close()
-	if err := <-results; !errors.Is(err, ErrClosed) {
-		t.Errorf("wait across close: %v", err)
-	}
-	if err := a.wait(t.Context(), 8); !errors.Is(err, ErrClosed) {
-		t.Errorf("wait after close: %v", err)
-	}
-	if len(a.waiters) != 0 {
-		t.Errorf("%d waiters are left", len(a.waiters))
 	}
 }
 

@@ -52,7 +52,7 @@ func (c *Cluster) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
-	c.loading.Begin(c.log, "replaying the log", int64(r.LastIndex()-min(r.LastIndex(), c.applied.load())))
+	c.loading.Begin(c.log, "replaying the log", int64(r.LastIndex()-min(r.LastIndex(), c.applied.Load())))
 	c.measureDiskSpace() // before the first write is accepted
 	c.raft.Store(r)
 	if c.ctx.Err() != nil { // Shutdown may have missed this instance

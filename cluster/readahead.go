@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hydrastore/hydrastore/internal/watermark"
 )
 
 // Raft reads committed entries from the log as fast as it can, and queues up to 128 batches of them for the state
@@ -22,15 +24,15 @@ const (
 type readAheadLimit struct {
 	raft.LogStore
 	closed      context.Context
-	applied     *appliedIndex
+	applied     *watermark.Index
 	commitIndex func() uint64
 }
 
 // GetLog implements raft.LogStore.
 func (l readAheadLimit) GetLog(index uint64, log *raft.Log) error {
-	if index > l.applied.load()+maxReadAhead && index <= l.commitIndex() {
+	if index > l.applied.Load()+maxReadAhead && index <= l.commitIndex() {
 		ctx, cancel := context.WithTimeout(l.closed, maxReadAheadWait)
-		_ = l.applied.wait(ctx, index-maxReadAhead) // the read proceeds in any case
+		_ = l.applied.Wait(ctx, index-maxReadAhead) // the read proceeds in any case
 		cancel()
 	}
 	return l.LogStore.GetLog(index, log)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hydrastore/hydrastore/internal/watermark"
 )
 
 func TestReadAheadLimit_HoldsBackOnlyCommittedEntriesFarAhead(t *testing.T) {
@@ -13,7 +15,7 @@ func TestReadAheadLimit_HoldsBackOnlyCommittedEntriesFarAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const committed, last = 3 * maxReadAhead, 4 * maxReadAhead
 		log := readAheadLimit{
-			LogStore: raft.NewInmemStore(), closed: t.Context(), applied: new(appliedIndex),
+			LogStore: raft.NewInmemStore(), closed: t.Context(), applied: new(watermark.Index),
 			commitIndex: func() uint64 { return committed },
 		}
 		for index := range uint64(last) {
@@ -32,7 +34,7 @@ func TestReadAheadLimit_HoldsBackOnlyCommittedEntriesFarAhead(t *testing.T) {
 		wantWait(maxReadAhead, 0)
 		wantWait(last, 0)
 		wantWait(committed, maxReadAheadWait)
-		time.AfterFunc(time.Millisecond, func() { log.applied.advance(1) })
+		time.AfterFunc(time.Millisecond, func() { log.applied.Store(1) })
 		wantWait(maxReadAhead+1, time.Millisecond)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/progress"
+	"github.com/hydrastore/hydrastore/internal/watermark"
 )
 
 // replayBatch is how many entries Replay applies at once.
@@ -46,7 +47,8 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 	}
 	r := &logReplayer{store: store, table: newMemberTable()}
 	r.fsm = &raftFSM{
-		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table, applied: new(appliedIndex),
+		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table,
+		applied: new(watermark.Index),
 		readBarrier: new(readBarrier), established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { r.failure = err }, loading: new(progress.Tracker), restoring: func() {},
 	}

@@ -152,7 +152,7 @@ func (c *Cluster) serveRaftStats(context.Context, link.Identity, *clusterpb.Stat
 func (c *Cluster) raftStats(r *raft.Raft) *clusterpb.Stats {
 	index, term := lastLogPosition(r)
 	return &clusterpb.Stats{
-		Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.load(), Draining: c.draining.Load(),
+		Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.Load(), Draining: c.draining.Load(),
 		BusyUs: (c.appending.total() + c.fsm.busy.total()).Microseconds(), Yielded: c.hasYieldedRecently(),
 	}
 }

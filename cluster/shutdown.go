@@ -72,7 +72,7 @@ func (c *Cluster) close(ctx context.Context) error {
 	waitTimeout(stopped, drainTimeout)
 	err = errors.Join(err, c.stopRaft())
 	waitTimeout(stopped, drainTimeout)
-	c.applied.close()
+	c.applied.Close(ErrClosed)
 	return errors.Join(err, c.closeStores())
 }
 

@@ -72,7 +72,7 @@ func (c *Cluster) Status() Status {
 	id := c.identity.get()
 	s := Status{
 		NodeID: id.NodeID, Name: c.name, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
-		State: c.state(), Reason: c.reason.get(), AppliedIndex: c.applied.load(), LastContact: -1,
+		State: c.state(), Reason: c.reason.get(), AppliedIndex: c.applied.Load(), LastContact: -1,
 	}
 	l, _ := c.Leadership()
 	s.Epoch = l.Epoch

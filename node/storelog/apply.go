@@ -56,7 +56,7 @@ func (p *appliedPosition) removeEntriesUpTo(upTo uint64) []appliedEntry {
 // errLogLost if the store does not hold the log that this server has applied.
 func (l *Log) readHead(ctx context.Context) (*logHead, error) {
 	for {
-		applied := l.applied.load() // before the read, so that the head is at least as new
+		applied := l.applied.Load() // before the read, so that the head is at least as new
 		records, now, err := l.store.Get(ctx, headName)
 		if err != nil {
 			return nil, err
@@ -87,7 +87,7 @@ func (l *Log) readHead(ctx context.Context) (*logHead, error) {
 
 // catchUp applies the entries up to a head that this server has read or written.
 func (l *Log) catchUp(ctx context.Context, h *logHead) error {
-	if h == l.known.Load() && h.Number == l.applied.load() && l.catchUpErr.Load() == nil {
+	if h == l.known.Load() && h.Number == l.applied.Load() && l.catchUpErr.Load() == nil {
 		return nil
 	}
 	l.applying.Lock()
@@ -342,7 +342,7 @@ func (l *Log) applyEntry(id string, e entry) error {
 	l.snapshots.work.Add(int64(applied.Work))
 	l.position.entries = append(l.position.entries, appliedEntry{applied.Index, id, e.version, size, applied.Work})
 	l.hooks.Applied(applied)
-	l.applied.store(applied.Index)
+	l.applied.Store(applied.Index)
 	if w, own := l.waiting.Load(id); own {
 		w := w.(*pendingWrite)
 		w.resolved.Store(true)

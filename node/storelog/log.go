@@ -15,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/progress"
+	"github.com/hydrastore/hydrastore/internal/watermark"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -112,7 +113,7 @@ type Log struct {
 
 	applying   sync.Mutex      // held while applying entries
 	position   appliedPosition // guarded by applying
-	applied    appliedIndex
+	applied    watermark.Index
 	known      atomic.Pointer[logHead] // the newest fully applied head; nil = none yet
 	history    atomic.Pointer[string]  // logHead.History of the applied entries; nil = none yet
 	origin     atomic.Pointer[string]  // logHead.Origin of the applied entries; nil = none yet
@@ -261,10 +262,10 @@ func (l *Log) Staleness() (time.Duration, bool) {
 }
 
 // AppliedIndex returns the index of the last entry that this server has applied.
-func (l *Log) AppliedIndex() uint64 { return l.applied.load() }
+func (l *Log) AppliedIndex() uint64 { return l.applied.Load() }
 
 // WaitApplied returns when this server has applied the entry at index, or with an error when ctx ends.
-func (l *Log) WaitApplied(ctx context.Context, index uint64) error { return l.applied.wait(ctx, index) }
+func (l *Log) WaitApplied(ctx context.Context, index uint64) error { return l.applied.Wait(ctx, index) }
 
 // NowMS returns the log's time in Unix milliseconds, or 0 before the store's first response.
 func (l *Log) NowMS() int64 {

@@ -56,7 +56,7 @@ func (l *Log) hasMarkerFile() bool {
 
 // writeMarkerFile creates Config.MarkerFile once this server has applied an entry.
 func (l *Log) writeMarkerFile() {
-	if l.marked || l.config.MarkerFile == "" || l.applied.load() == 0 {
+	if l.marked || l.config.MarkerFile == "" || l.applied.Load() == 0 {
 		return
 	}
 	l.marked = true
@@ -175,7 +175,7 @@ func (l *Log) checkRepairable(ctx context.Context, force bool) (headVersion stri
 		return "", session.Errorf(session.CodeConflict, "this server can read the log, so it needs no repair")
 	case !needsRepair(err):
 		return "", contract.AsError("read the log", err)
-	case l.applied.load() == 0:
+	case l.applied.Load() == 0:
 		return "", session.Errorf(session.CodeConflict,
 			"this server has no data: repair the log on another one, or empty the store and restore a backup")
 	case force || records[0].Version == "":

@@ -44,7 +44,7 @@ func (l *Log) loadSnapshot(ctx context.Context, ref snapshotRef) error {
 	l.snapshots.bytes.Store(0)
 	l.snapshots.work.Store(0)
 	l.hooks.Restored()
-	l.applied.store(ref.Number)
+	l.applied.Store(ref.Number)
 	return nil
 }
 
