@@ -227,6 +227,7 @@ func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 }
 
 func (c *conn) runConnectionCommand(r request) (keyspace.Reply, error) {
+	c.chargeOutput(connectionCommandBytes)
 	if r.command.flags&buildsReport != 0 {
 		release, err := c.server.reportSlots.Acquire(c.requestContext(), c.app.name)
 		if err != nil {

@@ -47,7 +47,7 @@ type conn struct {
 
 	parsed      int    // commands since the last read
 	releaseTurn func() // nil outside a turn; see beginTurn
-	written     int    // bytes since the last turn for output
+	written     int    // bytes since the last turn; see chargeOutput
 	batch       pipelineBatch
 	multi       *multiState // nil outside MULTI
 	watches     watchedKeys

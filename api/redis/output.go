@@ -9,6 +9,9 @@ import (
 const (
 	// outputPerTurn takes about 0.2 ms to encrypt and send.
 	outputPerTurn = 128 << 10
+	// connectionCommandBytes is the output that takes as long as a command such as CLIENT INFO. Such commands wait in no
+	// queue of the keyspace, and the reply can be a few bytes.
+	connectionCommandBytes = 2 << 10
 	// ioTurnsPerProcessor, of which one application gets half, keep other goroutines waiting for about 3 ms.
 	ioTurnsPerProcessor = 32
 )
@@ -21,11 +24,16 @@ func newIOTurns() *fairqueue.Semaphore {
 
 // Write implements io.Writer for the RESP encoder.
 func (c *conn) Write(p []byte) (int, error) {
+	c.chargeOutput(len(p))
+	return c.transport.Write(p)
+}
+
+// chargeOutput precedes output, or work that takes as long. It waits for a turn if the last one is used up.
+func (c *conn) chargeOutput(bytes int) {
 	if c.written >= outputPerTurn {
 		c.awaitIOTurn()
 	}
-	c.written += len(p)
-	return c.transport.Write(p)
+	c.written += bytes
 }
 
 // awaitIOTurn rejects nothing. It returns early if the connection closes, which fails the next write.

@@ -26,6 +26,20 @@ func TestOutput_TakesTurnsByItsSize(t *testing.T) {
 	}
 }
 
+func TestConnectionCommands_TakeTurnsByTheirNumber(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetIOTurns(2, func() { turns.Add(1) })
+	c := h.open()
+	for range 640 {
+		c.do("PING")
+	}
+	if got := turns.Load(); got < 9 || got > 11 {
+		t.Errorf("640 commands took %d turns, want one for every 64", got)
+	}
+}
+
 func TestInput_OfCrowdTakesTurns(t *testing.T) {
 	t.Parallel()
 	h := start(t)
