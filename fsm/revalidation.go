@@ -133,7 +133,8 @@ func (s *state) shareTokensOfLogin(created sessionSlot, m *fsmpb.ProviderSession
 	}
 }
 
-// sharedTokenWork estimates the processor time for replacing the tokens of one session. No benchmark measures it.
+// sharedTokenWork is the processor time for replacing the tokens of one session. BenchmarkTokenSharingLogin measures
+// 2 µs with tokens of 1,000 bytes; the rest allows for larger ones.
 const sharedTokenWork = 10 * time.Microsecond
 
 // TokenSharingWork estimates the processor time that a user's next login takes if it shares its tokens.

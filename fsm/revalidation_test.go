@@ -1,7 +1,9 @@
 package fsm_test
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -9,6 +11,48 @@ import (
 
 func revalidate(c *fsmpb.RevalidateSession) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_RevalidateSession{RevalidateSession: c}}
+}
+
+// loginSharingTokens is a login at a provider that keeps one refresh token for each user.
+func loginSharingTokens(n int) *fsmpb.Command {
+	login := providerLogin(n, "corp.ann")
+	login.External.SharesTokens = true
+	login.External.Provider.Tokens = fmt.Appendf(nil, "%01000d", n)
+	return create(login)
+}
+
+func TestTokenSharingWork_GrowsWithSessionsUpToTheLimit(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	if got := l.m.TokenSharingWork("corp.ann"); got != 0 {
+		t.Errorf("without sessions: got %v, want 0", got)
+	}
+	l.must(create(providerLogin(1, "corp.ann")))
+	each := l.m.TokenSharingWork("corp.ann")
+	if each <= 0 {
+		t.Fatalf("with one session: got %v", each)
+	}
+	for n := 2; n <= fsm.MaxIdentityRevocations+10; n++ {
+		l.must(create(providerLogin(n, "corp.ann")))
+		want := each * time.Duration(min(n, fsm.MaxIdentityRevocations))
+		if got := l.m.TokenSharingWork("corp.ann"); got != want {
+			t.Fatalf("with %d sessions: got %v, want %v", n, got, want)
+		}
+	}
+}
+
+// BenchmarkTokenSharingLogin measures what TokenSharingWork declares.
+func BenchmarkTokenSharingLogin(b *testing.B) {
+	l := newLog(b, fsm.Options{})
+	n := 1
+	for ; n <= fsm.MaxIdentityRevocations; n++ {
+		l.must(loginSharingTokens(n))
+	}
+	for b.Loop() {
+		n++
+		l.must(loginSharingTokens(n))
+	}
+	b.ReportMetric(float64(l.m.TokenSharingWork("corp.ann").Nanoseconds()), "declared-ns/op")
 }
 
 func TestRevalidateSession_SurvivesSnapshotAndFreesMemory(t *testing.T) {

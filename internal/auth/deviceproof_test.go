@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/json"
+	"math/big"
 	"strings"
 	"testing"
 
@@ -20,7 +21,31 @@ import (
 func proofWith(t *testing.T, algorithm jose.SignatureAlgorithm, key any, kind string, claims any) string {
 	t.Helper()
 	options := (&jose.SignerOptions{EmbedJWK: true}).WithType(jose.ContentType(kind))
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, options)
+	return sign(t, jose.SigningKey{Algorithm: algorithm, Key: key}, options, claims)
+}
+
+// proofWithHeaderValues returns a correctly signed proof whose header has a list of n more values.
+func proofWithHeaderValues(t *testing.T, key *ecdsa.PrivateKey, n int) string {
+	t.Helper()
+	options := (&jose.SignerOptions{EmbedJWK: true}).WithType("dbsc+jwt").WithHeader("list", make([]int, n))
+	return sign(t, jose.SigningKey{Algorithm: jose.ES256, Key: key}, options, map[string]string{"jti": "x"})
+}
+
+// withLargerExponent returns a key with the same modulus and the next valid public exponent.
+func withLargerExponent(key *rsa.PrivateKey) *rsa.PrivateKey {
+	one := big.NewInt(1)
+	totient := new(big.Int).Mul(new(big.Int).Sub(key.Primes[0], one), new(big.Int).Sub(key.Primes[1], one))
+	larger := &rsa.PrivateKey{PublicKey: key.PublicKey, Primes: key.Primes}
+	for larger.D == nil {
+		larger.E += 2
+		larger.D = new(big.Int).ModInverse(big.NewInt(int64(larger.E)), totient)
+	}
+	return larger
+}
+
+func sign(t *testing.T, key jose.SigningKey, options *jose.SignerOptions, claims any) string {
+	t.Helper()
+	signer, err := jose.NewSigner(key, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,6 +103,9 @@ func TestDeviceProof_RejectsWeakProofs(t *testing.T) {
 		t.Errorf("RS256: %v", err)
 	}
 	p256 := curve(elliptic.P256())
+	if _, _, err := auth.VerifyDeviceRegistration(proofWithHeaderValues(t, p256, 10)); err != nil {
+		t.Errorf("an unknown header parameter: %v", err)
+	}
 	good := proofWith(t, jose.ES256, p256, kind, claims)
 	header, rest, _ := strings.Cut(good, ".")
 	for name, token := range map[string]string{
@@ -90,9 +118,11 @@ func TestDeviceProof_RejectsWeakProofs(t *testing.T) {
 		"too long": proofWith(
 			t, jose.ES256, p256, kind, map[string]string{"jti": strings.Repeat("x", contract.MaxDeviceProofBytes)},
 		),
-		"no signature":    good[:strings.LastIndexByte(good, '.')+1],
-		"another payload": header + ".eyJqdGkiOiJ5In0" + rest[strings.IndexByte(rest, '.'):],
-		"no key":          testutil.NewDevice().Refresh("x"),
+		"no signature":     good[:strings.LastIndexByte(good, '.')+1],
+		"another payload":  header + ".eyJqdGkiOiJ5In0" + rest[strings.IndexByte(rest, '.'):],
+		"no key":           testutil.NewDevice().Refresh("x"),
+		"a large header":   proofWithHeaderValues(t, p256, 100),
+		"a large exponent": proofWith(t, jose.RS256, withLargerExponent(strong), kind, claims),
 	} {
 		if _, _, err := auth.VerifyDeviceRegistration(token); err == nil {
 			t.Errorf("%s: no error", name)
