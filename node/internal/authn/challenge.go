@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/session"
@@ -121,7 +122,7 @@ func (cs *Challenges) validate(ctx context.Context, text string) (auth.Challenge
 }
 
 // use marks a login challenge as used. If the challenge has merely expired, the attempt does not count toward the login
-// throttle; if it was replayed, it does.
+// throttle; if it was replayed, it does. CodeOverloaded: the cluster remembers contract.MaxUsedChallenges already.
 func (cs *Challenges) use(ctx context.Context, c auth.Challenge, attempt *fsmpb.Attempt) error {
 	hash := sha256.Sum256([]byte(c.Text))
 	_, _, err := cs.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_UseChallenge{UseChallenge: &fsmpb.UseChallenge{
@@ -134,7 +135,7 @@ func (cs *Challenges) use(ctx context.Context, c auth.Challenge, attempt *fsmpb.
 		cs.throttle.Refund(ctx, attempt)
 		cs.logger.Warn("too many used challenges: logins by challenge are rejected until older ones expire; look for a " +
 			"client that logs in continuously")
-		return contract.ErrWrongCredentials()
+		return fairqueue.ErrOverloaded("logins by challenge")
 	}
 	return err
 }

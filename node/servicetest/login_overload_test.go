@@ -1,0 +1,91 @@
+package servicetest_test
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// useAllChallenges fills the table of used challenges until expiry.
+func useAllChallenges(t *testing.T, s *nodetest.Server, expiry time.Time) {
+	t.Helper()
+	const clients = 100
+	hourMS := s.Now().Truncate(time.Hour).UnixMilli()
+	var running sync.WaitGroup
+	for client := range clients {
+		running.Go(func() {
+			for n := client; n < contract.MaxUsedChallenges; n += clients {
+				use := &fsmpb.UseChallenge{
+					Hash: binary.BigEndian.AppendUint64(make([]byte, 8), uint64(n)), HourMs: hourMS,
+					ExpiryMs: expiry.UnixMilli(),
+				}
+				command := &fsmpb.Command{Kind: &fsmpb.Command_UseChallenge{UseChallenge: use}}
+				if _, _, err := s.Log.Submit(t.Context(), command); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	running.Wait()
+}
+
+// A client discards a stored password that is reported as wrong, but retries after overloaded.
+func TestLogin_ByChallengeIsOverloadedWhileTooManyAreUsed(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{Passphrase: olderPassphrase})
+	admin := contract.Call{Key: s.AddUser(t, "root", password("root"), session.RoleAdmin)}
+	ada := session.NewUser{Name: "ada", Password: password("ada"), MD5Login: true}
+	if _, err := s.CreateUser(t.Context(), admin, ada); err != nil {
+		t.Fatal(err)
+	}
+	challenge, err := s.IssueChallenge(t.Context(), contract.Call{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	login := session.Login{User: "ada", Digest: &session.PasswordDigest{
+		Challenge: challenge.Text, Response: hexMD5(challenge.Text + hexMD5(ada.Password)),
+	}}
+	useAllChallenges(t, s, s.Now().Add(time.Second))
+	if _, err := s.Login(t.Context(), contract.Call{}, login); session.CodeOf(err) != session.CodeOverloaded {
+		t.Errorf("got %v, want overloaded", err)
+	}
+	if err := s.Log.Advance(2 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Login(t.Context(), contract.Call{}, login); err != nil {
+		t.Errorf("the retry after their expiry: %v", err)
+	}
+}
+
+// turnTakingDirectory takes a turn during each check, as a wait for a read index does.
+type turnTakingDirectory struct{ adminDirectory }
+
+func (turnTakingDirectory) Authenticate(ctx context.Context, _, _ string) (auth.GrantedPermissions, error) {
+	return auth.GrantedPermissions{}, contract.TakeTurn(context.WithValue(ctx, inCheckKey{}, true))
+}
+
+type inCheckKey struct{}
+
+// The holder of a slot must not wait behind a flood from its subnet, because other subnets wait for the slot.
+func TestLogin_TakesNoTurnWhileItHoldsPasswordSlot(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{Authenticators: []auth.Authenticator{turnTakingDirectory{}}})
+	ctx := contract.WithTurns(t.Context(), func(ctx context.Context) error {
+		if ctx.Value(inCheckKey{}) != nil {
+			t.Error("the password check waits for a turn")
+		}
+		return nil
+	})
+	if _, err := s.Login(ctx, contract.Call{}, session.Login{User: "ada", Password: password("ada")}); err != nil {
+		t.Fatal(err)
+	}
+}
