@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -38,6 +39,7 @@ type router struct {
 
 	rejections   fairqueue.RejectionPacer // of direct clients without a key
 	requestTurns *fairqueue.Semaphore     // by subnet
+	shedLog      loglimit.Limiter
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"runtime"
@@ -31,6 +32,11 @@ func (rt *router) subnetOf(r *http.Request) netip.Addr {
 func (rt *router) withTurns(ctx context.Context, r *http.Request) context.Context {
 	flow := rt.subnetOf(r).String()
 	return contract.WithTurns(ctx, func(ctx context.Context) error {
-		return rt.requestTurns.TakeTurn(ctx, flow, rt.server.yield)
+		err := rt.requestTurns.TakeTurn(ctx, flow, rt.server.yield)
+		if err != nil && ctx.Err() == nil { // the client is still waiting
+			rt.shedLog.Log(rt.server.config.Logger, slog.LevelWarn, "shed",
+				"overloaded: rejecting the requests of a subnet that exceeds its share", "subnet", flow)
+		}
+		return err
 	})
 }

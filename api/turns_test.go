@@ -1,14 +1,17 @@
 package api_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -54,6 +57,37 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 			clients.Wait()
 		})
 	}
+}
+
+func TestTurns_LogNamesTheShedSubnet(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newProxiedFixture(t, func(*api.Config) {})
+		var busy atomic.Bool
+		h.server.SetYield(func() {
+			if busy.Load() {
+				time.Sleep(time.Minute)
+			}
+		})
+		readIndex := make(chan struct{})
+		h.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
+			<-readIndex
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			return cmp.Or(contract.TakeTurn(ctx), error(errThrottled))
+		})
+		var clients sync.WaitGroup
+		for range 8*runtime.GOMAXPROCS(0) + 1 {
+			clients.Go(func() { h.do(guessedLogin().from("10.0.7.9")) })
+		}
+		synctest.Wait()
+		busy.Store(true)
+		close(readIndex)
+		clients.Wait()
+		if got := h.log.String(); !strings.Contains(got, `"subnet":"10.0.7.0"`) {
+			t.Errorf("the log names no subnet:\n%s", got)
+		}
+	})
 }
 
 func TestTurns_FollowTheReadIndexExceptInChecks(t *testing.T) {

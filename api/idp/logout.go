@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/jwtlimit"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -44,7 +45,7 @@ func decodeJWTPart(token string, partIndex int, to any) error {
 func errInvalidToken(message string) error { return session.Invalid("logout_token", "%s", message) }
 
 // VerifyLogoutToken verifies a token of OpenID Connect Back-Channel Logout 1.0, and returns the sessions that it
-// selects. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read).
+// selects. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read), CodeOverloaded.
 func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*contract.ProviderLogout, error) {
 	var unverified struct {
 		Issuer string `json:"iss"` // selects the keys that verify the token
@@ -90,6 +91,9 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 	token, claims, err := p.verifyToken(ctx, metadata, config, rawToken)
 	if errors.Is(err, errUnverified) {
 		return nil, errInvalidToken("the token's signature or algorithm is not the provider's, or a claim is malformed")
+	}
+	if errors.Is(err, fairqueue.ErrShed) {
+		return nil, err
 	}
 	if err != nil {
 		return nil, p.reportKeysUnavailable(err)
