@@ -72,7 +72,7 @@ func testMachine(sm StateMachine) (*raftFSM, *[]error) {
 	var fatal []error
 	return &raftFSM{
 		sm: sm, self: "a", clusterID: func() string { return "c1" }, table: newMemberTable(),
-		applied: new(watermark.Index),
+		applied:     new(watermark.Index),
 		readBarrier: new(readBarrier), loading: new(progress.Tracker), restoring: func() {},
 		established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { fatal = append(fatal, err) },

@@ -48,7 +48,7 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 	r := &logReplayer{store: store, table: newMemberTable()}
 	r.fsm = &raftFSM{
 		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table,
-		applied: new(watermark.Index),
+		applied:     new(watermark.Index),
 		readBarrier: new(readBarrier), established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { r.failure = err }, loading: new(progress.Tracker), restoring: func() {},
 	}
