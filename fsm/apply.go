@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Apply releases the state's lock after this much work, which bounds how long reads wait. The state is consistent
-// whenever the lock is released, and each command is atomic.
+// Apply may release the state's lock after this much work, which bounds how long reads wait; see applyLock. The state is
+// consistent whenever the lock is released, and each command is atomic.
 const (
 	commandsPerLock               = 32
 	removalsPerLock               = 8
@@ -31,8 +31,9 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	if err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
+	defer m.applyLock.release()
 	if e.Epoch != term {
-		m.withWriteLock(func() { s.index = index })
+		m.applyLock.do(func() { s.index = index })
 		return &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset, Ignored: true}, nil
 	}
 	if err := s.staging.Assemble(e); err != nil {
@@ -57,7 +58,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 func (m *Machine) beginEntry(index uint64, e *fsmpb.Entry) {
 	s := stateOf(m)
 	oldest, newest := s.snapshots.ActiveGenerationRange()
-	m.withWriteLock(func() {
+	m.applyLock.do(func() {
 		s.index = index
 		s.ClockMS = max(s.ClockMS, e.ClockMs)
 		if e.WallOffsetMs != nil {
@@ -98,7 +99,7 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 	for len(commands) > 0 {
 		s, n := stateOf(m), 0
 		limit, maxWork := commandsToApplyPerLock(commands), s.effects.work+workPerLock
-		m.withWriteLock(func() {
+		m.applyLock.do(func() {
 			for ; n < limit && s.effects.work < maxWork; n++ {
 				if err := s.apply(commands[n], results[n]); err != nil {
 					results[n].Rejection = errorToRejection(err)

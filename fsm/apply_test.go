@@ -3,8 +3,12 @@ package fsm_test
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -361,4 +365,57 @@ func TestApply_MalformedCommandChangesNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A second slow read between two slices would make Apply wait again.
+func TestApply_WaitsOnceForSlowReads(t *testing.T) {
+	t.Parallel()
+	const sessions = 100
+	var (
+		clock, removed atomic.Int64
+		reads          sync.WaitGroup
+		l              *log
+		onRead         = func() {}
+		onClock        = func() {}
+	)
+	l = newLog(t, fsm.Options{
+		Self: func() string {
+			onRead()
+			return ""
+		},
+		Now: func() time.Time {
+			defer onClock()
+			return time.UnixMilli(clock.Load())
+		},
+		Removed: func(session.ID, fsm.SessionEndCause) {
+			removed.Add(1)
+			reads.Go(func() {
+				l.m.Index()
+				if n := removed.Load(); n != sessions {
+					t.Errorf("a read ran after %d of %d removals", n, sessions)
+				}
+			})
+			runtime.Gosched()
+		},
+	})
+	l.must(putPolicy(timers("default", 1000, 1000, 0)))
+	for n := range sessions {
+		l.must(create(trustedLogin(n, fmt.Sprint("user", n))))
+	}
+	reading, awaited := make(chan struct{}), make(chan struct{})
+	onRead = func() {
+		close(reading)
+		<-awaited
+	}
+	onClock = sync.OnceFunc(func() {
+		clock.Add(time.Second.Milliseconds())
+		close(awaited)
+	})
+	reads.Go(func() { l.m.SessionByKey(keyOf(0)) })
+	<-reading
+	l.clock += 1000
+	if ended := l.apply().Ended; len(ended) != sessions {
+		t.Errorf("got %d removals, want %d", len(ended), sessions)
+	}
+	reads.Wait()
 }

@@ -40,7 +40,7 @@ func (m *Machine) compact(entryBytes int) {
 	}
 	slots := int64(s.sessions.recs.Len) + int64(s.users.recs.Len)
 	for visits := minVisitsPerEntry + slots*int64(entryBytes)/thresholdBytes; visits > 0 && c.running; {
-		m.withWriteLock(func() {
+		m.applyLock.do(func() {
 			for range visitsPerLock {
 				s.compactNextRecord()
 			}

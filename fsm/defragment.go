@@ -25,10 +25,10 @@ func (m *Machine) defragment(entryWork keyspace.Work) {
 		return
 	}
 	if !s.applications.IsDefragRunning() && m.excessHeapGapBytes() > 0 {
-		m.withWriteLock(s.applications.BeginDefrag)
+		m.applyLock.do(s.applications.BeginDefrag)
 	}
 	for left := max(entryWork, minDefragWork); left > 0 && s.applications.IsDefragRunning(); {
-		m.withWriteLock(func() { left -= s.applications.Defrag(min(left, workPerLock)) })
+		m.applyLock.do(func() { left -= s.applications.Defrag(min(left, workPerLock)) })
 	}
 }
 

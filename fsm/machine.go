@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,8 +19,8 @@ type Options struct {
 	// 0 = DefaultRemovalsPerEntry. It is part of the replicated rules: all nodes of a cluster must use the same value.
 	RemovalsPerEntry int
 	// Awaited reports whether a caller on this node waits for a batch's results. Other batches get no session payloads,
-	// which saves much work on two of three nodes. It is called on the applying goroutine. The state does not depend on
-	// it, so it may differ between nodes and runs. nil = all batches are awaited.
+	// which saves much work on two of three nodes. It runs on the applying goroutine, possibly with the state locked.
+	// The state does not depend on it, so it may differ between nodes and runs. nil = all batches are awaited.
 	Awaited func(term uint64, origin string, incarnation uint64) bool
 	// Removed, if not nil, is called with the id and cause of every removed session. It runs on the applying goroutine
 	// with the state locked, so it must not call the Machine. It is not called for sessions discarded by Restore or by the
@@ -36,6 +37,9 @@ type Options struct {
 	// HeapBytes returns the size of all objects in Go's heap. It corrects the estimate of what a snapshot retains, which
 	// is too high for values that COPY has shared. The state does not depend on it. nil = the estimate counts.
 	HeapBytes func() int64
+	// Now measures how long Apply waits for readers, so that it can keep the state's lock equally long. The state does
+	// not depend on it. It is called on the applying goroutine. nil = Apply releases the lock after each slice.
+	Now func() time.Time
 }
 
 const (
@@ -49,6 +53,7 @@ type Machine struct {
 	// mu guards the state. Apply write-locks it for a few commands at a time, and reads read-lock it. The applying
 	// goroutine reads without it.
 	mu               sync.RWMutex
+	applyLock        applyLock
 	current          any // the *state; see stateOf
 	seed             uint64
 	restores         uint64 // how often the state was replaced
@@ -76,6 +81,7 @@ func New(o Options) *Machine {
 		heapBytes:        o.HeapBytes,
 		observers:        observers{removed: o.Removed, listeners: appdb.Listeners{}},
 	}
+	m.applyLock = applyLock{mu: &m.mu, now: o.Now}
 	if m.awaited == nil {
 		m.awaited = func(uint64, string, uint64) bool { return true }
 	}

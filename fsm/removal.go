@@ -8,12 +8,12 @@ func (m *Machine) removeEnded(budget int) []EndedSession {
 	s := stateOf(m)
 	r := removalRun{budget: budget, backlog: true, done: !s.migration.isServing()}
 	for count := removalsPerLock; !r.done; count += removalsPerLock {
-		m.withWriteLock(func() {
+		m.applyLock.do(func() {
 			for i := 0; i < removalsPerLock && !r.done; i++ {
 				s.removeNext(&r)
 			}
 		})
-		if count%removalsPerYield == 0 {
+		if count%removalsPerYield == 0 && !m.applyLock.held {
 			runtime.Gosched() // removal is never urgent, so let other goroutines run
 		}
 	}

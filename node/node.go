@@ -70,6 +70,7 @@ func New(c Config) (*Node, error) {
 		Awaited: func(term uint64, origin string, incarnation uint64) bool {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},
+		Now:     time.Now,
 		Self:    func() string { return n.log.NodeID() },
 		Removed: func(id session.ID, why fsm.SessionEndCause) { n.Services.OnRemove(id, why) },
 	})
