@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Apply may release the state's lock after this much work, which bounds how long reads wait; see applyLock. The state is
-// consistent whenever the lock is released, and each command is atomic.
+// Apply may release the state's lock after this much work, which bounds how long reads wait; see applyLock. The state
+// is consistent whenever the lock is released, and each command is atomic.
 const (
 	commandsPerLock               = 32
 	removalsPerLock               = 8
