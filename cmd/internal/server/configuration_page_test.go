@@ -209,7 +209,7 @@ func limitsTable() string {
 		},
 		{
 			"Lifetime of a login challenge; remembered used challenges",
-			fmt.Sprintf("%.0f s, %s in the cluster; beyond that, challenge logins fail",
+			fmt.Sprintf("%.0f s, %s in the cluster; beyond that, challenge logins fail with `overloaded`",
 				contract.ChallengeLifetime.Seconds(), thousands(contract.MaxUsedChallenges)),
 		},
 		{"LiveJournal's protocol: arguments of a request", thousands(livejournal.MaxArguments)},
