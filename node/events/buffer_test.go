@@ -135,6 +135,24 @@ func TestReader_SeesConcurrentAppends(t *testing.T) {
 	readers.Wait()
 }
 
+// Each of the node's streams holds one batch while its client does not read.
+func TestReader_BatchesAreSmall(t *testing.T) {
+	t.Parallel()
+	const count, agentBytes, maxBytes = 200, 500, 5 << 10
+	b := events.New(16 << 20)
+	reader, _ := b.ReaderAtEnd()
+	for index := range uint64(count) {
+		b.AppendEntry(index+1, start, []fsm.Event{{Kind: fsm.EventLogin, UserAgent: strings.Repeat("x", agentBytes)}})
+	}
+	for read := 0; read < count; {
+		n := len(reader.Next().Events)
+		if n == 0 || n*agentBytes > maxBytes {
+			t.Fatalf("got a batch of %d events after %d", n, read)
+		}
+		read += n
+	}
+}
+
 // A reader is told when it is overtaken by newer events or by a restart.
 func TestReader_ReportsLostEvents(t *testing.T) {
 	t.Parallel()

@@ -3,6 +3,8 @@ package events
 import (
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -57,6 +59,20 @@ func (b *Buffer) ReaderAfter(p Offset) (*Reader, bool) {
 	}
 }
 
+// maxBatchBytes bounds the records of a Batch, except for its last. A subscriber that does not read holds one batch,
+// decoded and as JSON, which is up to ten times as large.
+const maxBatchBytes = 4 << 10
+
+// firstBatchOf returns the leading records that make up one Batch.
+func firstBatchOf(records []byte) []byte {
+	end := 0
+	for end < min(len(records), maxBatchBytes) {
+		_, n := protowire.ConsumeBytes(records[end:])
+		end += n
+	}
+	return records[:end]
+}
+
 // Batch is the result of Reader.Next.
 type Batch struct {
 	Events  []session.Event
@@ -69,7 +85,7 @@ type Batch struct {
 	More    <-chan struct{}
 }
 
-// Next reads up to the end of a block. It never blocks.
+// Next reads about maxBatchBytes of records, or up to the end of a block. It never blocks.
 func (r *Reader) Next() (out Batch) {
 	var data []byte
 	if data, out = r.takeEncodedEvents(); len(data) == 0 {
@@ -94,6 +110,7 @@ func (r *Reader) takeEncodedEvents() ([]byte, Batch) {
 	}
 	for at := int(r.block - b.first); at < len(b.blocks); at++ {
 		if data := b.blocks[at].data[r.offset:]; len(data) > 0 {
+			data = firstBatchOf(data)
 			r.offset += len(data)
 			return data, Batch{}
 		}
