@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -182,5 +183,20 @@ func TestSupersededKey_DetectedInRejectedLogin(t *testing.T) {
 			}
 			l.wantOpens(2, false)
 		})
+	}
+}
+
+func TestKeyOwner_AnonymousSessionsOfServiceAreOne(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	for n := range 2 {
+		owner, err := username.AnonymousOwner("web", idOf(n))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.must(create(trustedLogin(n, owner)))
+		if got, want := l.m.KeyOwner(keyOf(n)).Name, "web/anonymous:"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -92,6 +92,16 @@ func IsAnonymousOwner(owner string) bool {
 	return err == nil
 }
 
+// Principal returns the name under which owner has its share of a queue. All anonymous sessions of a service have one,
+// such as "web/anonymous:", because any visitor can have the service create more.
+func Principal(owner string) string {
+	if !IsAnonymousOwner(owner) {
+		return owner
+	}
+	service, _, _ := strings.Cut(owner, anonymousMarker)
+	return service + anonymousMarker
+}
+
 // AppUser returns the owner name of the application's user with this id, or "" if the id is invalid.
 func AppUser(a *session.Application, id string) string {
 	if a.Realm == session.ClusterRealm {

@@ -11,6 +11,7 @@ import (
 // The groups of flows besides those of the applications.
 const (
 	groupRevocations = "revocations" // logouts and revocations without an application's key
+	groupLogins      = "logins"      // the steps of logins, which would otherwise each wait a turn of all active users
 	groupRequests    = "requests"    // all other requests by REST, forward auth, pages and compatibility protocols
 	groupCluster     = "cluster"     // the nodes' own writes, such as queued touches, and those of operators
 )
@@ -54,7 +55,9 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	case owner.IsApplication:
 		return ApplicationFlow(owner.Name)
 	case key == nil && c.GetCreateSession() != nil:
-		return Flow{Group: groupRequests, Owner: fsm.KeyOwner{Name: c.GetCreateSession().GetUser()}}
+		return Flow{Group: groupLogins, Owner: fsm.KeyOwner{Name: c.GetCreateSession().GetUser()}}
+	case isLoginStep(c):
+		return Flow{Group: groupLogins, Owner: owner}
 	}
 	return Flow{Group: groupRequests, Owner: owner}
 }
@@ -89,6 +92,15 @@ func keyOf(c *fsmpb.Command) (hash []byte, caller *fsmpb.Caller) {
 func CallerKeyHash(c *fsmpb.Command) []byte {
 	hash, _ := keyOf(c)
 	return hash
+}
+
+func isLoginStep(c *fsmpb.Command) bool {
+	switch c.Kind.(type) {
+	case *fsmpb.Command_TakeAttempt, *fsmpb.Command_RefundAttempt, *fsmpb.Command_UseChallenge,
+		*fsmpb.Command_CreateSession:
+		return true
+	}
+	return false
 }
 
 // isRevocation reports whether a command only ends sessions, or deletes keys as session libraries do at a logout.

@@ -3,6 +3,7 @@ package batching_test
 import (
 	"testing"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/node/batching"
 )
@@ -24,6 +25,22 @@ func TestCallerKeyHash_IsKeyThatClientPresented(t *testing.T) {
 	} {
 		if got := string(batching.CallerKeyHash(c.command)); got != c.want {
 			t.Errorf("%v: got %q, want %q", c.command, got, c.want)
+		}
+	}
+}
+
+func TestFlowOf_LoginsDoNotShareGroupWithOtherRequests(t *testing.T) {
+	t.Parallel()
+	m := fsm.New(fsm.Options{})
+	patch := &fsmpb.Command{Kind: &fsmpb.Command_PatchAttributes{PatchAttributes: &fsmpb.PatchAttributes{}}}
+	service := &fsmpb.Caller{KeyHash: []byte("service")}
+	for _, c := range []*fsmpb.Command{
+		{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: &fsmpb.TakeAttempt{}}},
+		{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{User: "ann"}}},
+		{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{User: "ann", Caller: service}}},
+	} {
+		if got := batching.FlowOf(c, m); got.Group == batching.FlowOf(patch, m).Group || got.IsCluster() {
+			t.Errorf("%v: got the group %q", c, got.Group)
 		}
 	}
 }
