@@ -43,12 +43,12 @@ func TestReportMemory_SmallStoreLimitsBudget(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	report := reportMemory(1<<30, "")
-	report.GetReportMemory().StoreBytes = 6 << 20
+	report.GetReportMemory().StoreBytes = 8 << 20
 	l.must(report)
 	l.reinstall()
 	fillWithUsers(l)
 	if got := l.m.MemoryBytes(); got > 1<<20 {
-		t.Errorf("the state has %d bytes, want at most a sixth of the store", got)
+		t.Errorf("the state has %d bytes, want at most an eighth of the store", got)
 	}
 	report.GetReportMemory().StoreBytes /= 2
 	l.must(report)
@@ -172,5 +172,27 @@ func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 		if heap > accounted+accounted/16 {
 			t.Errorf("%s take %d bytes each, but count %d", name, heap/count, accounted/count)
 		}
+	}
+}
+
+// Otherwise a service's logins would fill a small node or store, although none of their sessions is left.
+func TestBudget_BoundsTablesThatAreNotAccounted(t *testing.T) {
+	t.Parallel()
+	const capacity = 1489 // of a budget of 1 MiB
+	l := newLog(t, fsm.Options{})
+	report := reportMemory(1<<30, "")
+	report.GetReportMemory().StoreBytes = 8 << 20
+	l.must(report)
+	l.must(putPolicy(timers("default", 1000, 1000, 0)))
+	version := l.must(putUser(account("ann", "hash"))).GetVersion()
+	for n := range 2 * capacity {
+		c := loginRequest(n, "ann", version).GetCreateSession()
+		c.Address = []byte{0x20, 0x01, byte(n >> 8), byte(n), 15: 1}
+		c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(-n)), BodyHash: bytesOf(keyOf(0))}
+		l.must(create(c))
+		l.clock += 100
+	}
+	if st := l.m.Stats(); st.IdempotencyRecords != capacity || st.KnownNetworks != capacity {
+		t.Errorf("got %d idempotency records and %d networks, want %d", st.IdempotencyRecords, st.KnownNetworks, capacity)
 	}
 }

@@ -50,7 +50,7 @@ func TestBudget_FollowsTheStore(t *testing.T) {
 	store := memory.New(clock.Wall)
 	n := startNode(t, clock, func(c *node.Config) { c.Store, c.MemoryBytes = store, 1<<30 })
 	ready(t, clock, n)
-	for _, step := range []struct{ storeMiB, budgetMiB int64 }{{120, 20}, {6000, 672}, {60, 10}, {0, 672}} {
+	for _, step := range []struct{ storeMiB, budgetMiB int64 }{{160, 20}, {6000, 672}, {80, 10}, {0, 672}} {
 		store.SetLimit(step.storeMiB << 20)
 		testutil.Eventually(t, fmt.Sprintf("%+v", step), func() bool {
 			status, err := n.ClusterStatus(t.Context(), contract.Call{Operator: true})

@@ -194,7 +194,7 @@ func limitsTable() string {
 		{
 			"`Idempotency-Key`",
 			fmt.Sprintf(
-				"%s, remembered for %v, at most %s of them",
+				"%s, remembered for %v, at most %s of them; fewer with a memory budget below 672 MiB",
 				size(session.MaxIdempotencyKeyBytes),
 				contract.IdempotencyLifetime,
 				thousands(contract.MaxIdempotencyRecords),
@@ -204,7 +204,7 @@ func limitsTable() string {
 		{"Failed login counters, in the cluster", thousands(contract.MaxAttemptCounters) + "; the oldest is evicted"},
 		{
 			"Networks with a past login, in the cluster",
-			fmt.Sprintf("%s, remembered for %.0f days; the oldest is evicted",
+			fmt.Sprintf("%s, or fewer with a memory budget below 672 MiB, remembered for %.0f days; the oldest is evicted",
 				thousands(contract.MaxKnownNetworks), contract.KnownNetworkLifetime.Hours()/24),
 		},
 		{

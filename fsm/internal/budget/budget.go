@@ -37,9 +37,12 @@ const (
 	minUsersBytes = 32 << 20
 	maxUsersPart  = 4
 
-	// storePart of an external store's memory is for the state. The store holds up to three snapshots, a reserve for the
-	// next one and the log, and Redis allocates up to a quarter more than each record needs.
-	storePart = 6
+	// storePart of an external store's memory is for the budget. The store holds up to three snapshots, a reserve for the
+	// next one and the log, and Redis allocates up to a quarter more than each record needs. A snapshot also has the
+	// tables that are not accounted, which add up to a third.
+	storePart = 8
+	// bytesPerRecord of the budget allow one record in a table that is not accounted. A node with 1 GiB gets a million.
+	bytesPerRecord = 704
 
 	maxNodeMemory = 1 << 50 // sums over all applications cannot overflow
 )
@@ -106,6 +109,14 @@ func (t *Table) ApplicationBytes() int64 { return t.Bytes() - t.MinUsersBytes() 
 // MinUsersBytes returns the part of the budget that applications cannot take.
 func (t *Table) MinUsersBytes() int64 {
 	return max(t.Bytes()/usersPart, min(minUsersBytes, t.Bytes()/maxUsersPart))
+}
+
+// Capacity returns how many records a table that is not accounted may hold, if it has at most maxRecords on large nodes.
+func (t *Table) Capacity(maxRecords int) int {
+	if t.Bytes() == 0 {
+		return maxRecords
+	}
+	return int(min(t.Bytes()/bytesPerRecord, int64(maxRecords)))
 }
 
 // SnapshotBytes returns the memory beyond the budget that is set aside for the old versions that snapshots retain.

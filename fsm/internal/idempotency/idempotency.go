@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
@@ -36,15 +37,17 @@ type Record struct {
 	Seq  uint64 // of the session that it created
 }
 
-// Table holds each record for contract.IdempotencyLifetime. At contract.MaxIdempotencyRecords it evicts the oldest.
+// Table holds each record for contract.IdempotencyLifetime. At the budget's capacity for
+// contract.MaxIdempotencyRecords, it evicts the oldest.
 type Table struct {
 	env     *table.Env
+	budget  *budget.Table
 	records *ttlmap.Map[Record] // by scope
 }
 
 // New returns an empty table.
-func New(env *table.Env) *Table {
-	return &Table{env: env, records: table.NewMap[Record](env, ttlmap.ByInsertion)}
+func New(env *table.Env, b *budget.Table) *Table {
+	return &Table{env: env, budget: b, records: table.NewMap[Record](env, ttlmap.ByInsertion)}
 }
 
 // Len returns the number of records, including expired ones.
@@ -67,7 +70,7 @@ func (t *Table) Put(r *Request, seq uint64) {
 	}
 	expiryMS := t.env.ClockMS + contract.IdempotencyLifetime.Milliseconds()
 	e := ttlmap.Entry[Record]{Key: r.Scope, Value: Record{Body: r.Body, Seq: seq}, ExpiryMS: expiryMS}
-	t.records.Put(e, contract.MaxIdempotencyRecords)
+	t.records.Put(e, t.budget.Capacity(contract.MaxIdempotencyRecords))
 }
 
 // Expire implements table.Expirer.

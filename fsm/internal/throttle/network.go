@@ -26,7 +26,8 @@ func (t *Table) RememberNetwork(address []byte) {
 
 func (t *Table) remember(k key) {
 	expiryMS := t.env.ClockMS + contract.KnownNetworkLifetime.Milliseconds()
-	t.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiryMS}, contract.MaxKnownNetworks)
+	capacity := t.budget.Capacity(contract.MaxKnownNetworks)
+	t.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiryMS}, capacity)
 }
 
 // IsKnownNetwork reports whether any user logged in with a password from the network of address within

@@ -6,6 +6,7 @@ package throttle
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
@@ -19,10 +20,11 @@ type Statistics interface {
 	UncountFailedLogin()
 }
 
-// Table holds at most contract.MaxAttemptCounters counters and contract.MaxKnownNetworks known networks. When either is
-// full, it evicts the least recently used.
+// Table holds at most contract.MaxAttemptCounters counters, and known networks up to the budget's capacity for
+// contract.MaxKnownNetworks. When either is full, it evicts the least recently used.
 type Table struct {
 	env        *table.Env
+	budget     *budget.Table
 	statistics Statistics
 
 	// A counter is a leaky bucket, stored as an entry that expires when the bucket has drained. The entry's value is the
@@ -34,9 +36,10 @@ type Table struct {
 }
 
 // New returns an empty table.
-func New(env *table.Env, statistics Statistics) *Table {
+func New(env *table.Env, b *budget.Table, statistics Statistics) *Table {
 	return &Table{
 		env:           env,
+		budget:        b,
 		statistics:    statistics,
 		counters:      table.NewMap[uint64](env, ttlmap.ByInsertion),
 		knownNetworks: table.NewMap[struct{}](env, ttlmap.ByInsertion),
