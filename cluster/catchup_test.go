@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -115,6 +116,66 @@ func TestMembers_StalledFollowerIsUnhealthy(t *testing.T) {
 	testutil.Eventually(t, "the leader reports the follower unhealthy", func() bool { return !keepsUp() })
 	f.setDropAppends(false)
 	testutil.Eventually(t, "it keeps up again", keepsUp)
+}
+
+// heldSnapshots counts the snapshots that a leader sends, and delays them until release is closed.
+type heldSnapshots struct {
+	count   atomic.Int32
+	release chan struct{}
+}
+
+func (h *heldSnapshots) Request(m transport.Message) error {
+	if m.Kind == transport.KindSnapshot {
+		h.count.Add(1)
+		<-h.release
+	}
+	return nil
+}
+
+func (*heldSnapshots) Response(transport.Message) error { return nil }
+
+func TestSnapshot_KeepsLogForFollowerThatInstallsOne(t *testing.T) {
+	t.Parallel()
+	held := &heldSnapshots{release: make(chan struct{})}
+	nodes := threeNodes(t, nil)
+	for _, n := range nodes {
+		n.kill()
+		n.raft = held
+		n.cfg.TrailingBytes = 4 << 10 // the minimum of 64 entries, and some hundreds for a catch-up
+		n.reopen()
+		n.start()
+	}
+	release := sync.OnceFunc(func() { close(held.release) })
+	defer release()
+	waitReady(t, nodes...)
+	away := others(nodes, leaderOf(t, nodes...))[0]
+	rest := others(nodes, away)
+	writeAndCompact := func(entries uint64) (index uint64) {
+		for v := range entries {
+			index = write(t, v, rest...)
+		}
+		for _, n := range rest {
+			if err := errors.Join(n.WaitApplied(t.Context(), index), n.Snapshot(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return index
+	}
+	away.kill()
+	writeAndCompact(100)
+	term := leaderOf(t, rest...).Term()
+	away.reopen()
+	away.start()
+	testutil.Eventually(t, "the leader sends a snapshot", func() bool { return held.count.Load() > 0 })
+	index := writeAndCompact(100)
+	sent := held.count.Load()
+	release()
+	if err := away.WaitApplied(t.Context(), index); err != nil {
+		t.Fatal(err)
+	}
+	if got := held.count.Load(); got != sent && away.Term() == term { // a new leader sends its own
+		t.Errorf("the follower needed %d more snapshots", got-sent)
+	}
 }
 
 // healthy reports whether at considers member healthy.

@@ -134,7 +134,7 @@ type Config struct {
 	SnapshotVerifyInterval time.Duration
 
 	// TrailingBytes is how much log is retained before a snapshot, so that a briefly disconnected follower can catch up
-	// without one. Default 32 MiB.
+	// without one. The leader retains 16 times as much while a follower catches up. Default 32 MiB.
 	TrailingBytes uint64
 
 	// PromoteAfter is how long a new node must stay healthy before it becomes a voter. Default 5 s.

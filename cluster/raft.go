@@ -239,6 +239,9 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 	}
 	reload := r.ReloadableConfig()
 	reload.TrailingLogs = c.store.SnapshotTrigger().TrailingLogs()
+	if c.hasFollowerCatchingUp(r) {
+		reload.TrailingLogs = c.store.SnapshotTrigger().TrailingLogsForCatchUp()
+	}
 	if err := r.ReloadConfig(reload); err != nil {
 		return fmt.Errorf("set the trailing log: %w", err)
 	}
@@ -249,6 +252,23 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// hasFollowerCatchingUp reports whether this node leads a reachable follower that lacks entries of the newest snapshot.
+func (c *Cluster) hasFollowerCatchingUp(r *raft.Raft) bool {
+	if r.State() != raft.Leader {
+		return false
+	}
+	term, snapshot := r.CurrentTerm(), lastSnapshotIndex(r)
+	for _, s := range c.raftServers() {
+		if string(s.ID) == c.NodeID() || c.transport.IsUnreachable(s.ID, term) {
+			continue
+		}
+		if acked, _ := c.transport.LastAcked(s.ID, term); acked < snapshot {
+			return true
+		}
+	}
+	return false
 }
 
 // lastLogPosition returns the index and term of the last log entry.

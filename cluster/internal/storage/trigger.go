@@ -14,6 +14,10 @@ const (
 	maxTrailing = 1 << 20
 )
 
+// catchUpFactor multiplies Config.TrailingBytes while a follower catches up. With the default, the log then covers 40 s
+// of the 13 MB/s that large writes reach with three nodes on two cores.
+const catchUpFactor = 16
+
 // On a nearly full disk the log is compacted early and kept short, so that it reuses its space within the reserve.
 const (
 	nearlyFullSnapshotBytes = 8 << 20
@@ -68,10 +72,18 @@ func (t *SnapshotTrigger) ShouldSnapshot() bool {
 
 // TrailingLogs returns how many entries to retain before a snapshot (raft.ReloadableConfig.TrailingLogs), so that they
 // hold about Config.TrailingBytes at the recent average entry size. Apply it before each snapshot.
-func (t *SnapshotTrigger) TrailingLogs() uint64 {
+func (t *SnapshotTrigger) TrailingLogs() uint64 { return t.entriesOf(t.trailingBytes) }
+
+// TrailingLogsForCatchUp is TrailingLogs for a leader with a follower that is catching up, such as from a snapshot. The
+// follower needs all entries since that snapshot, or it must start again with the next one.
+func (t *SnapshotTrigger) TrailingLogsForCatchUp() uint64 {
+	return t.entriesOf(catchUpFactor * t.trailingBytes)
+}
+
+// entriesOf returns how many trailing entries hold about that many bytes, or fewer on a nearly full disk.
+func (t *SnapshotTrigger) entriesOf(bytes uint64) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	bytes := t.trailingBytes
 	if t.space.nearlyFull.Load() {
 		bytes = min(bytes, nearlyFullTrailingBytes)
 	}
