@@ -413,3 +413,29 @@ func TestKnownNetwork_RequiresPasswordLogin(t *testing.T) {
 		t.Errorf("%d networks are remembered, alone and with a user, want 2", st.KnownNetworks)
 	}
 }
+
+func TestKnownNetworks_OneUserCannotEvictOthers(t *testing.T) {
+	t.Parallel()
+	const ann, mallory, networks = 7, 8, 2000
+	l := newLog(t, fsm.Options{})
+	report := reportMemory(1<<30, "")
+	report.GetReportMemory().StoreBytes = 8 << 20 // room for 1,489 records
+	l.must(report)
+	succeed := func(address string, user uint32) {
+		refund := &fsmpb.RefundAttempt{Attempt: l.must(try(address, user)).GetAttempt(), Correct: true}
+		l.must(&fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: refund}})
+	}
+	networkOf := func(n int) string { return fmt.Sprintf("2001:db8:%x::1", n) }
+	succeed("192.0.2.1", ann)
+	for n := range networks {
+		succeed(networkOf(n), mallory)
+	}
+	l.reinstall()
+	l.wantKnown("192.0.2.1", true)
+	l.wantKnown(networkOf(contract.MaxNewNetworksPerUser-1), true)
+	l.wantKnown(networkOf(contract.MaxNewNetworksPerUser), false)
+
+	l.clock += contract.KnownNetworkLifetime.Milliseconds() / contract.MaxNewNetworksPerUser
+	succeed(networkOf(networks), mallory)
+	l.wantKnown(networkOf(networks), true)
+}

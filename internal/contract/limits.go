@@ -27,6 +27,9 @@ const (
 	// maximum number of client networks remembered as having had a successful login
 	MaxKnownNetworks     = 1_000_000
 	KnownNetworkLifetime = 30 * 24 * time.Hour // after the last login, in replicated time
+	// MaxNewNetworksPerUser is how many networks one user's logins can make known at once. It is replenished evenly over
+	// KnownNetworkLifetime.
+	MaxNewNetworksPerUser = 256
 	// UnlockInterval is how often a caller who is no admin can reset the login throttle of one user.
 	UnlockInterval = 30 * time.Minute
 	// SeenUserLifetime is how long after a login the audit log names a directory's user in failed logins.

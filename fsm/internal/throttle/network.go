@@ -9,12 +9,32 @@ import (
 )
 
 // RememberLogin records that the password of a valid attempt was correct: its network becomes known, alone and with the
-// user. It does nothing if the address is unknown.
+// user. It does nothing if the address is unknown, or if the user has added too many networks.
 func (t *Table) RememberLogin(a *fsmpb.Attempt) {
-	if keys := newAttemptKeys(a.Address, a.UserHash); keys.hasAddress {
+	keys := newAttemptKeys(a.Address, a.UserHash)
+	if !keys.hasAddress {
+		return
+	}
+	if t.isKnown(keys.user) || t.takeNewNetwork(keys.account) {
 		t.remember(keys.address)
 		t.remember(keys.user)
 	}
+}
+
+// takeNewNetwork counts a network against contract.MaxNewNetworksPerUser, or returns false if that is exhausted.
+// Without this limit, one account could evict the networks of all others. The counter is a leaky bucket.
+func (t *Table) takeNewNetwork(account key) bool {
+	windowMS := contract.KnownNetworkLifetime.Milliseconds()
+	drainedMS := t.env.ClockMS
+	if counter := t.knownNetworks.Get(account.encode(), t.env.ClockMS); counter != nil {
+		drainedMS = counter.ExpiryMS
+	}
+	drainedMS += windowMS / contract.MaxNewNetworksPerUser
+	if drainedMS > t.env.ClockMS+windowMS {
+		return false
+	}
+	t.keepUntil(account, drainedMS)
+	return true
 }
 
 // RememberNetwork is RememberLogin for a login that took no attempt, because throttling is off.
@@ -25,7 +45,10 @@ func (t *Table) RememberNetwork(address []byte) {
 }
 
 func (t *Table) remember(k key) {
-	expiryMS := t.env.ClockMS + contract.KnownNetworkLifetime.Milliseconds()
+	t.keepUntil(k, t.env.ClockMS+contract.KnownNetworkLifetime.Milliseconds())
+}
+
+func (t *Table) keepUntil(k key, expiryMS int64) {
 	capacity := t.budget.Capacity(contract.MaxKnownNetworks)
 	t.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiryMS}, capacity)
 }

@@ -31,7 +31,8 @@ type Table struct {
 	// counter's run: the serial number of the first attempt since it was last empty.
 	counters *ttlmap.Map[uint64]
 	serial   uint64 // of the last attempt that a counter has counted
-	// knownNetworks has the client networks with a successful password login, alone and with the user.
+	// knownNetworks has the client networks with a successful password login, alone and with the user. It also has the
+	// counters of takeNewNetwork.
 	knownNetworks *ttlmap.Map[struct{}]
 }
 
@@ -49,7 +50,7 @@ func New(env *table.Env, b *budget.Table, statistics Statistics) *Table {
 // CounterCount returns the number of counters, including drained ones that await removal.
 func (t *Table) CounterCount() int { return t.counters.Len() }
 
-// KnownNetworkCount returns the number of known networks and of pairs of network and user.
+// KnownNetworkCount returns the number of known networks, of pairs of network and user, and of the counters for them.
 func (t *Table) KnownNetworkCount() int { return t.knownNetworks.Len() }
 
 // Apply implements table.Applier.
