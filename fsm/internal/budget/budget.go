@@ -111,7 +111,7 @@ func (t *Table) MinUsersBytes() int64 {
 	return max(t.Bytes()/usersPart, min(minUsersBytes, t.Bytes()/maxUsersPart))
 }
 
-// Capacity returns how many records a table that is not accounted may hold, if it has at most maxRecords on large nodes.
+// Capacity returns how many records an unaccounted table may hold, if it has at most maxRecords on large nodes.
 func (t *Table) Capacity(maxRecords int) int {
 	if t.Bytes() == 0 {
 		return maxRecords
