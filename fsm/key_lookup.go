@@ -154,7 +154,7 @@ func (m *Machine) SessionByKey(h session.KeyHash) (SessionRecord, bool) {
 
 // KeyOwner is the user or application that a key belongs to.
 type KeyOwner struct {
-	Name          string // see username.Principal; "" for an unknown key
+	Name          string // see username.ShareOwner; "" for an unknown key
 	IsApplication bool
 }
 
@@ -171,7 +171,7 @@ func (m *Machine) KeyOwner(h session.KeyHash) KeyOwner {
 	if a := s.applicationOfKey(r); a != nil {
 		return KeyOwner{Name: a.Settings().Name, IsApplication: true}
 	}
-	return KeyOwner{Name: username.Principal(string(s.users.name(r.user)))}
+	return KeyOwner{Name: username.ShareOwner(string(s.users.name(r.user)))}
 }
 
 // KeyExpiry returns when a rotated or device-bound key expires (0 = already expired), or false for any other key. The

@@ -92,9 +92,9 @@ func IsAnonymousOwner(owner string) bool {
 	return err == nil
 }
 
-// Principal returns the name under which owner has its share of a queue. All anonymous sessions of a service have one,
+// ShareOwner returns the name under which owner has its share of a queue. All anonymous sessions of a service have one,
 // such as "web/anonymous:", because any visitor can have the service create more.
-func Principal(owner string) string {
+func ShareOwner(owner string) string {
 	if !IsAnonymousOwner(owner) {
 		return owner
 	}
