@@ -11,7 +11,7 @@ type Stats struct {
 	FragmentedBytes     int64 // memory that a compaction of those would release; differs between nodes
 	IdempotencyRecords  int
 	AttemptCounters     int // of the login throttle
-	KnownNetworks       int // networks, and pairs of network and user, with a successful login
+	KnownNetworks       int // records: networks, pairs of network and user, and per-user counters of new networks
 	UsedChallenges      int // currently remembered
 	PendingPurges       int // users whose revoked sessions await removal
 	RetiredKeys         int // rotated keys of stored sessions

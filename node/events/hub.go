@@ -82,8 +82,8 @@ const (
 	maxSnapshotStreams = 4
 	// snapshotTimeout is how long a subscriber may take to read the snapshot.
 	snapshotTimeout = 5 * time.Minute
-	// snapshotBatchSize is the number of sessions scanned for one batch of the snapshot. It is small for the reason
-	// that maxBatchBytes gives.
+	// snapshotBatchSize is the number of sessions scanned for one batch of the snapshot. It is small, because a
+	// stream keeps the buffer of its largest batch until it ends.
 	snapshotBatchSize = 64
 	// streamTouchInterval is how often an open stream counts as a use of its key.
 	streamTouchInterval = time.Minute

@@ -14,8 +14,8 @@ const (
 	maxTrailing = 1 << 20
 )
 
-// catchUpFactor multiplies Config.TrailingBytes while a follower catches up. With the default, the log then covers 40 s
-// of the 13 MB/s that large writes reach with three nodes on two cores.
+// catchUpFactor multiplies Config.TrailingBytes while a follower catches up. The default then gives 512 MiB, which
+// fits into the spare GiB that docs/sizing.md asks for.
 const catchUpFactor = 16
 
 // On a nearly full disk the log is compacted early and kept short, so that it reuses its space within the reserve.
