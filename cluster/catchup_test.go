@@ -173,7 +173,10 @@ func TestSnapshot_KeepsLogForFollowerThatInstallsOne(t *testing.T) {
 	if err := away.WaitApplied(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
-	if got := held.count.Load(); got != sent && away.Term() == term { // a new leader sends its own
+	if away.Term() != term {
+		t.Skip("an election interrupted the catch-up, and a new leader sends its own snapshot")
+	}
+	if got := held.count.Load(); got != sent {
 		t.Errorf("the follower needed %d more snapshots", got-sent)
 	}
 }
