@@ -257,7 +257,8 @@ func (l *loader) loginThrottleSettings() []Setting {
 		{Key: "throttle.per_account", Default: strconv.Itoa(t.PerAccount),
 			value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerAccount),
 			Help: "Failed attempts per hour for one user from all new networks together. Networks from which the user has " +
-				"logged in within 30 days are exempt, so an attacker cannot lock the user out of them. 0: unlimited."},
+				"logged in within 30 days are exempt, so that wrong passwords from elsewhere do not lock the user out of them. " +
+				"0: unlimited."},
 		{Key: "throttle.per_node", Default: strconv.Itoa(t.PerNode),
 			value: intRangeParser(1, contract.MaxAttempts).bindTo(&t.PerNode),
 			Help: "Maximum number of queued password checks on this node; further ones get 503. Subnets are served " +
