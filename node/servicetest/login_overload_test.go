@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -87,5 +88,52 @@ func TestLogin_TakesNoTurnWhileItHoldsPasswordSlot(t *testing.T) {
 	})
 	if _, err := s.Login(ctx, contract.Call{}, session.Login{User: "ada", Password: password("ada")}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// cancelingDirectory ends a request while it checks the password, if the request's context has a cancelKey.
+type cancelingDirectory struct {
+	adminDirectory
+	result error // of such a check
+}
+
+type cancelKey struct{}
+
+func (d cancelingDirectory) Authenticate(ctx context.Context, _, _ string) (auth.GrantedPermissions, error) {
+	cancel, ok := ctx.Value(cancelKey{}).(context.CancelFunc)
+	if !ok {
+		return auth.GrantedPermissions{}, nil
+	}
+	cancel()
+	return auth.GrantedPermissions{}, d.result
+}
+
+// cancelAllAttempts uses a user's allowance for logins that end during a password check with the given result. It
+// returns a function that logs the user in.
+func cancelAllAttempts(t *testing.T, result error) (logIn func() error) {
+	s := nodetest.New(t, nodetest.Options{Authenticators: []auth.Authenticator{cancelingDirectory{result: result}}})
+	login := session.Login{User: "ada", Password: password("ada")}
+	for range auth.DefaultLoginThrottle().PerUser {
+		ctx, cancel := context.WithCancel(t.Context())
+		_, _ = s.Login(context.WithValue(ctx, cancelKey{}, cancel), contract.Call{}, login)
+		cancel()
+	}
+	return func() error {
+		_, err := s.Login(t.Context(), contract.Call{}, login)
+		return err
+	}
+}
+
+func TestThrottle_RefundsCorrectPasswordAfterRequestHasEnded(t *testing.T) {
+	t.Parallel()
+	testutil.Eventually(t, "a login", cancelAllAttempts(t, nil))
+}
+
+// Otherwise a client could make the node search the directory without limit, by disconnecting before the bind.
+func TestThrottle_CountsCheckThatClientAborts(t *testing.T) {
+	t.Parallel()
+	logIn := cancelAllAttempts(t, context.Canceled)
+	if err := logIn(); session.CodeOf(err) != session.CodeThrottled {
+		t.Errorf("got %v, want throttled", err)
 	}
 }

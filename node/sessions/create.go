@@ -7,7 +7,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -83,9 +82,7 @@ func (s *LoginService) submitCreateSession(
 		case errors.Is(err, fsm.OutdatedCarried):
 			carries++
 		default:
-			rejectedByApply := err != nil && result != nil
-			rejectedByLog := errors.Is(err, contract.ErrNoSpace) || errors.Is(err, fairqueue.ErrShed)
-			if rejectedByApply || rejectedByLog {
+			if err != nil && session.CodeOf(err) != session.CodeOutcomeUnknown { // a login that is applied refunds it
 				s.throttle.Refund(ctx, create.Attempt)
 			}
 			if initial.invalidCallerKey && errors.Is(err, contract.ErrAttributesForbidden()) {

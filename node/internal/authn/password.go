@@ -169,6 +169,7 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 	case wrong, err == nil && user.Disabled:
 		pw.reportFailure(c, pw.failureReason(user, wrong))
 		return PasswordResult{}, contract.ErrWrongCredentials()
+	case ctx.Err() != nil: // the attempt stays counted, or a client that disconnects could cause checks without limit
 	case !verdict.Checked && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):
 		// The password was not checked. If one directory rejected it and another is down, the attempt still counts; otherwise

@@ -86,7 +86,8 @@ func (th *Throttle) takeAttempt(ctx context.Context, c PasswordCheck) (*fsmpb.At
 }
 
 // Refund removes an attempt from the login throttle's count, because the password was not checked, or was correct but
-// could not be used. If that fails, the attempt expires over time.
+// could not be used. It blocks until ctx is done at most, but the refund continues without ctx: otherwise the logins
+// that time out under load would throttle their users afterwards. If it fails, the attempt expires over time.
 func (th *Throttle) Refund(ctx context.Context, attempt *fsmpb.Attempt) {
 	th.submitRefund(ctx, &fsmpb.RefundAttempt{Attempt: attempt})
 }
@@ -98,8 +99,19 @@ func (th *Throttle) RefundSuccessful(ctx context.Context, attempt *fsmpb.Attempt
 }
 
 func (th *Throttle) submitRefund(ctx context.Context, c *fsmpb.RefundAttempt) {
-	if c.Attempt != nil {
-		_, _, _ = th.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: c}})
+	if c.Attempt == nil {
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		detached, cancel := th.core.WithTimeout(context.WithoutCancel(ctx))
+		defer cancel()
+		_, _, _ = th.core.Submit(detached, &fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: c}})
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
 	}
 }
 
