@@ -323,6 +323,23 @@ func TestStore_FullRedis(t *testing.T) {
 	}
 }
 
+// The quotas of applications follow the capacity, so it must also follow a change at run time.
+func TestStore_CapacityIsMaxmemory(t *testing.T) {
+	t.Parallel()
+	server := startServer(t, redistest.Options{Lines: []string{"maxmemory 64mb"}})
+	s := open(t, withFastHealthChecks(redis.Config{Address: server.Address()}))
+	if got := s.CapacityBytes(); got != 64<<20 {
+		t.Errorf("got %d bytes at the start, want 64 MiB", got)
+	}
+	client := rawClient(t, &goredis.Options{Addr: server.Address()})
+	for setting, want := range map[string]int64{"128mb": 128 << 20, "0": storelog.Unlimited} {
+		if err := client.ConfigSet(t.Context(), "maxmemory", setting).Err(); err != nil {
+			t.Fatal(err)
+		}
+		testutil.Eventually(t, "the capacity for maxmemory "+setting, func() bool { return s.CapacityBytes() == want })
+	}
+}
+
 // A write to a replica fails with a definite error.
 func TestStore_ReadOnlyReplica(t *testing.T) {
 	t.Parallel()
