@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // CanGrowStoredData reports whether a command can grow the data significantly. A log rejects such commands while its
@@ -20,20 +21,24 @@ func CanGrowStoredData(c *fsmpb.Command, m *fsm.Machine) bool {
 		return true
 	case *fsmpb.Command_Transact:
 		return slices.ContainsFunc(kind.Transact.GetTransactions(), func(t *fsmpb.Transaction) bool {
-			return slices.ContainsFunc(t.GetOperations(), storesValue) && !m.IsLogout(kind.Transact, t)
+			return slices.ContainsFunc(t.GetOperations(), canAddData) && !m.IsLogout(kind.Transact, t)
 		})
 	}
 	return false
 }
 
-// storesValue reports whether an operation is one of the Redis commands that can store large values.
-func storesValue(o *fsmpb.Operation) bool {
+// canAddData reports whether an operation is a Redis write that can create a key or an element, or enlarge a value. It
+// lists the other writes, so that a new command is rejected by default. Redis' flag "denyoom" differs only in that it
+// spares RENAME, RENAMENX and SMOVE, which create keys.
+func canAddData(o *fsmpb.Operation) bool {
 	switch o.GetName() {
-	case "set", "setex", "psetex", "setnx", "getset", "mset", "msetnx", "append", "setrange", "copy",
-		"hset", "hmset", "hsetnx", "hsetex", "lpush", "rpush", "lpushx", "rpushx", "linsert", "lset", "sadd", "zadd",
-		"setbit", "zincrby",
-		"sdiffstore", "sinterstore", "sunionstore", "zdiffstore", "zinterstore", "zunionstore", "zrangestore":
-		return true
+	case "del", "unlink", "delex", "delifeq", "getdel", "flushall", "flushdb", "move", "publish",
+		"expire", "expireat", "pexpire", "pexpireat", "persist", "getex",
+		"hdel", "lrem", "ltrim", "srem", "xdel", "xtrim", "zrem", "zremrangebylex", "zremrangebyrank", "zremrangebyscore",
+		"lpop", "rpop", "lmpop", "blpop", "brpop", "blmpop", "spop",
+		"zpopmax", "zpopmin", "zmpop", "bzpopmax", "bzpopmin", "bzmpop":
+		return false
 	}
-	return false
+	command := keyspace.Lookup(o.GetName()) // nil for the server's own operations, which watch or delete
+	return command != nil && command.Flags&keyspace.Write != 0
 }
