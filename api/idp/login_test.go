@@ -286,10 +286,15 @@ func TestConsole_RequiresMappedRole(t *testing.T) {
 func TestLogin_CallbacksLeaveConnectionsForOthers(t *testing.T) {
 	t.Parallel()
 	const flood, share = 100, 16
-	for name, test := range map[string]struct{ subnets, earlierFailures, earlierLogins int }{
-		"one subnet": {subnets: 1}, "many new subnets": {subnets: flood},
-		"many subnets with failures": {subnets: flood, earlierFailures: flood},
-		"many subnets of one user":   {subnets: flood, earlierLogins: flood},
+	for name, test := range map[string]struct {
+		subnets, earlierFailures, earlierLogins int
+		inLowerTiers                            int64 // requests of the flood that are not in its share
+		sparesNewSubnets                        bool
+	}{
+		"one subnet":                 {subnets: 1, inLowerTiers: 8, sparesNewSubnets: true},
+		"many new subnets":           {subnets: flood},
+		"many subnets with failures": {subnets: flood, earlierFailures: flood, sparesNewSubnets: true},
+		"many subnets of one user":   {subnets: flood, earlierLogins: flood, sparesNewSubnets: true},
 	} {
 		f := newFixture(t)
 		f.nodes = f.nodes[:1]
@@ -336,8 +341,13 @@ func TestLogin_CallbacksLeaveConnectionsForOthers(t *testing.T) {
 		}
 		testutil.Eventually(t, "the forged codes to arrive", func() bool { return held.Load() >= share })
 		user.logIn()
-		if got := held.Load(); got != share {
-			t.Errorf("%s: forged codes hold %d requests at the provider, want %d", name, got, share)
+		if test.sparesNewSubnets {
+			newcomer := f.browser()
+			newcomer.address = "10.1.0.1:1"
+			newcomer.logIn()
+		}
+		if got, limit := held.Load(), share+test.inLowerTiers; got > limit {
+			t.Errorf("%s: forged codes hold %d requests at the provider, want at most %d", name, got, limit)
 		}
 	}
 }

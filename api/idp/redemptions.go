@@ -21,7 +21,8 @@ const maxKnownNetworks = 1 << 14
 //
 //  1. Known networks without recent failures form one flow for each user who was the last to log in from them.
 //  2. The other known networks form one flow for each tier of their recent failures.
-//  3. Unknown networks form one flow for each tier of their subnets' recent failures.
+//  3. Unknown networks form one flow for each tier of their subnets' recent failures or pending requests, whichever is
+//     higher. A burst has not failed yet when it arrives, and that of a user never does.
 //
 // It is safe for concurrent use.
 type redemptionQueue struct {
@@ -30,6 +31,7 @@ type redemptionQueue struct {
 	mu                             sync.Mutex
 	lastSubjects                   *simplelru.LRU[netip.Addr, string] // by known network
 	knownFailures, unknownFailures fairqueue.RecentAttempts           // by network, and by subnet
+	pending                        map[netip.Addr]int                 // waiting and running requests by subnet; no zeros
 }
 
 // newRedemptionQueue returns a queue that leaves half of the connections to revalidation.
@@ -37,21 +39,48 @@ func newRedemptionQueue() *redemptionQueue {
 	lastSubjects, _ := simplelru.NewLRU[netip.Addr, string](maxKnownNetworks, nil) // fails only for a size below 1
 	return &redemptionQueue{
 		slots: fairqueue.NewSemaphore(maxConnections/2, "logins at the identity provider"), lastSubjects: lastSubjects,
+		pending: map[netip.Addr]int{},
 	}
 }
 
-// acquire waits for a slot, as fairqueue.Semaphore.Acquire does.
+// acquire waits for a slot, with the errors of fairqueue.Semaphore.Acquire. The caller must call release once.
 func (q *redemptionQueue) acquire(ctx context.Context, client netip.Addr) (release func(), err error) {
-	return q.slots.Acquire(ctx, q.flowOf(client))
+	releaseSlot, err := q.slots.Acquire(ctx, q.beginRequest(client))
+	if err != nil {
+		q.endRequest(client)
+		return nil, err
+	}
+	return func() {
+		releaseSlot()
+		q.endRequest(client)
+	}, nil
 }
 
-func (q *redemptionQueue) flowOf(client netip.Addr) string {
+// beginRequest counts a pending request and returns its flow.
+func (q *redemptionQueue) beginRequest(client netip.Addr) (flow string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	network := clientnet.Network(client)
+	flow = q.flowOfLocked(client)
+	q.pending[clientnet.Subnet(client)]++
+	return flow
+}
+
+func (q *redemptionQueue) endRequest(client netip.Addr) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	subnet := clientnet.Subnet(client)
+	q.pending[subnet]--
+	if q.pending[subnet] == 0 {
+		delete(q.pending, subnet)
+	}
+}
+
+func (q *redemptionQueue) flowOfLocked(client netip.Addr) string {
+	network, subnet := clientnet.Network(client), clientnet.Subnet(client)
 	subject, known := q.lastSubjects.Peek(network)
 	if !known {
-		return "unknown, tier " + strconv.Itoa(q.unknownFailures.Tier(clientnet.Subnet(client)))
+		tier := max(q.unknownFailures.Tier(subnet), fairqueue.TierOf(q.pending[subnet]))
+		return "unknown, tier " + strconv.Itoa(tier)
 	}
 	if tier := q.knownFailures.Tier(network); tier > 0 {
 		return "known, tier " + strconv.Itoa(tier)

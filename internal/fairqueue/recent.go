@@ -30,11 +30,14 @@ func (r *RecentAttempts) Add(subnet netip.Addr) {
 	r.newer[subnet] = min(r.newer[subnet]+1, floodAttempts)
 }
 
-// Tier returns 0 for no attempts, 1 for one, 2 for two or three, 3 for four to seven, and 4 for more.
+// Tier returns TierOf the recent attempts of subnet.
 func (r *RecentAttempts) Tier(subnet netip.Addr) int {
 	r.dropOlderGeneration()
-	return bits.Len8(min(r.newer[subnet]+r.older[subnet], floodAttempts))
+	return TierOf(int(r.newer[subnet] + r.older[subnet]))
 }
+
+// TierOf returns 0 for no attempts, 1 for one, 2 for two or three, 3 for four to seven, and 4 for more.
+func TierOf(attempts int) int { return bits.Len(uint(min(attempts, floodAttempts))) }
 
 func (r *RecentAttempts) dropOlderGeneration() {
 	age := time.Since(r.rotatedAt)
