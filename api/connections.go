@@ -37,7 +37,7 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tlslimit.Server(raw, l.config, unwrapLimitedConn(raw).AwaitInputTurn), nil
+	return tlslimit.Server(raw, l.config, unwrapLimitedConn(raw)), nil
 }
 
 // connContext lets the requests of a connection tell its limiter when they wait for the client. It also cancels them

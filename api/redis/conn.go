@@ -70,7 +70,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 	}
 	c.transport = transport{raw: raw, socket: raw, account: &c.account, writeTimeout: s.config.WriteTimeout}
 	if s.tls != nil {
-		c.transport.socket = tlslimit.Server(raw, s.tls, raw.AwaitInputTurn)
+		c.transport.socket = tlslimit.Server(raw, s.tls, raw)
 	}
 	c.in = resp.Reader{
 		In: bufio.NewReaderSize(c, resp.BufferSize), Reserve: c.reserveCommandBytes, MaxBytes: s.config.MaxCommandBytes,

@@ -48,6 +48,8 @@ type Limits struct {
 	// PaceInput makes a connection that is in use or pinned wait for a turn after each 16 KiB that it reads. Input can
 	// cost far more than its size suggests: a chunk may hold a single byte.
 	PaceInput bool
+	// Yield is a turn's pass through the run queue. nil means runtime.Gosched. Tests count turns or play a busy node.
+	Yield func()
 }
 
 // Limiter holds the open connections of one port. It is safe for concurrent use.
@@ -60,7 +62,7 @@ type Limiter struct {
 	open     atomic.Int64 // changed under mu
 
 	longTurns, shortTurns *fairqueue.Semaphore
-	yield                 func() // runtime.Gosched
+	signingSlots          *fairqueue.Semaphore
 
 	mu      sync.Mutex
 	all     list.List // the *Conn values that are untrusted or wait for their client, longest idle first
@@ -77,9 +79,12 @@ func New(limits Limits) *Limiter {
 	if limits.PerSubnet == 0 {
 		limits.PerSubnet = limits.Total
 	}
+	if limits.Yield == nil {
+		limits.Yield = runtime.Gosched
+	}
 	return &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
-		longTurns: newTurns(longTurns), shortTurns: newTurns(shortTurns), yield: runtime.Gosched,
+		longTurns: newTurns(longTurns), shortTurns: newTurns(shortTurns), signingSlots: newSigningSlots(),
 	}
 }
 

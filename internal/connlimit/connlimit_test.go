@@ -214,15 +214,15 @@ func TestSet_FloodDisplacesItsOwnConnectionsFirst(t *testing.T) {
 
 func TestSet_FloodFromManySubnetsSparesActiveClient(t *testing.T) {
 	t.Parallel()
-	p := newPort(t, connlimit.Limits{Total: 64})
+	var p port
 	flood := func(n int) { p.set.Add(&fakeConn{from: fmt.Sprintf("10.0.%d.1", n)}) }
+	p = newPort(t, connlimit.Limits{Total: 64, Yield: func() { flood(62) }})
 	waiting := p.connect("waits for its turn", "198.51.100.1")
 	flood(0)
 	p.connect("second of its subnet", "198.51.100.1")
 	for n := 1; n < 62; n++ {
 		flood(n)
 	}
-	p.set.SetYield(func() { flood(62) })
 	_ = read(waiting, 4096)
 	p.wantClosed()
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// The turns of each processor, of which one subnet gets half. A TLS handshake takes about a millisecond and a short
+// The turns of each processor, of which one subnet gets half. A key exchange takes up to a millisecond and a short
 // request a tenth of that, so either kind keeps other goroutines waiting for about 15 ms.
 const (
 	longTurns  = 16
@@ -27,10 +27,26 @@ func newTurns(perProcessor int) *fairqueue.Semaphore {
 	return fairqueue.NewSemaphore(perProcessor*runtime.GOMAXPROCS(0), "connections")
 }
 
+// newSigningSlots gives the signatures of a port's TLS handshakes half of the processors, and those of one subnet half
+// of these. docs/tls.md has the cost of a signature.
+func newSigningSlots() *fairqueue.Semaphore {
+	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "TLS handshakes")
+}
+
+// AcquireSigningSlot waits for a slot in which to sign a TLS handshake. The caller must not block before it calls
+// release. It returns net.ErrClosed if the connection is closed meanwhile.
+func (c *Conn) AcquireSigningSlot() (release func(), err error) {
+	release, err = c.limiter.signingSlots.Acquire(c.ctx, *c.flow.Load())
+	if err != nil {
+		return nil, net.ErrClosed
+	}
+	return release, nil
+}
+
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
 func (c *Conn) awaitTurn(turns *fairqueue.Semaphore) error {
-	if turns.TakeTurn(c.ctx, *c.flow.Load(), c.limiter.yield) != nil || c.ctx.Err() != nil {
+	if turns.TakeTurn(c.ctx, *c.flow.Load(), c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil

@@ -37,8 +37,8 @@ func TestTurns_AreTakenOnlyForExpensiveInput(t *testing.T) {
 		"handshake":          {true, func(c *connlimit.Conn) { request(c, 500, 50); request(c, 100) }, 2},
 		"pinned":             {true, func(c *connlimit.Conn) { c.Pin("shop"); _ = read(c, 4096) }, 0},
 	} {
-		p, turns := newPort(t, connlimit.Limits{Total: 1, TLS: test.tls}), 0
-		p.set.SetYield(func() { turns++ })
+		turns := 0
+		p := newPort(t, connlimit.Limits{Total: 1, TLS: test.tls, Yield: func() { turns++ }})
 		test.play(p.connect("client", "192.0.2.1"))
 		if turns != test.want {
 			t.Errorf("%s: got %d turns, want %d", name, turns, test.want)
@@ -49,8 +49,8 @@ func TestTurns_AreTakenOnlyForExpensiveInput(t *testing.T) {
 func TestTurns_AreTakenForLongInputOfConnectionsInUse(t *testing.T) {
 	t.Parallel()
 	for paced, want := range map[bool]int{false: 0, true: 4} {
-		p, turns := newPort(t, connlimit.Limits{Total: 2, PaceInput: paced}), 0
-		p.set.SetYield(func() { turns++ })
+		turns := 0
+		p := newPort(t, connlimit.Limits{Total: 2, PaceInput: paced, Yield: func() { turns++ }})
 		inUse, pinned := p.connect("in use", "192.0.2.1"), p.connect("pinned", "192.0.2.1")
 		inUse.SetInUse(true)
 		pinned.Pin("shop")
@@ -66,8 +66,8 @@ func TestTurns_AreTakenForLongInputOfConnectionsInUse(t *testing.T) {
 
 func TestTurns_AreTakenForShortRequestsOfACrowd(t *testing.T) {
 	t.Parallel()
-	p, turns := newPort(t, connlimit.Limits{Total: 1000}), 0
-	p.set.SetYield(func() { turns++ })
+	turns := 0
+	p := newPort(t, connlimit.Limits{Total: 1000, Yield: func() { turns++ }})
 	for range 600 {
 		_ = read(p.connect("client", "192.0.2.1"), 100)
 	}
@@ -80,13 +80,12 @@ func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		share := 8 * runtime.GOMAXPROCS(0)
-		p := newPort(t, connlimit.Limits{Total: 10 * share, TLS: true})
 		var runnable, handshakes, skipped atomic.Int64
 		busy := make(chan struct{})
-		p.set.SetYield(func() {
+		p := newPort(t, connlimit.Limits{Total: 10 * share, TLS: true, Yield: func() {
 			runnable.Add(1)
 			<-busy
-		})
+		}})
 		shakeHands := func(from string) *connlimit.Conn {
 			c := p.connect("client", from)
 			go func() {
@@ -111,6 +110,47 @@ func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 		synctest.Wait()
 		if handshakes.Load() != int64(3*share+1) || skipped.Load() != 1 {
 			t.Errorf("got %d handshakes and %d skipped, want all but the closed one", handshakes.Load(), skipped.Load())
+		}
+	})
+}
+
+func TestSigningSlots_ServeSubnetsInTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const flood = 200
+		p := newPort(t, connlimit.Limits{Total: 2 * flood, TLS: true})
+		var signing atomic.Int64
+		finish := make(chan struct{})
+		sign := func(from string) (granted *atomic.Bool) {
+			c, granted := p.connect("client", from), new(atomic.Bool)
+			t.Cleanup(func() { c.Close() })
+			go func() {
+				release, err := c.AcquireSigningSlot()
+				if err != nil {
+					return
+				}
+				defer release()
+				signing.Add(1)
+				granted.Store(true)
+				<-finish
+			}()
+			synctest.Wait()
+			return granted
+		}
+		defer close(finish)
+		for range flood {
+			sign("192.0.2.1")
+		}
+		if got, limit := signing.Load(), int64(max(1, runtime.GOMAXPROCS(0)/2)); got > limit {
+			t.Errorf("%d connections sign at once, want at most %d", got, limit)
+		}
+		other := sign("198.51.100.1")
+		for range 2 {
+			finish <- struct{}{}
+			synctest.Wait()
+		}
+		if !other.Load() {
+			t.Error("another subnet waits for more than two signatures of the flood")
 		}
 	})
 }

@@ -7,6 +7,9 @@
 //
 // The cost of input depends on its number of records rather than on its size. The package counts their headers, which
 // are not encrypted, hands crypto/tls a few dozen records at a time at most, and waits for a turn in between.
+//
+// A replayed ClientHello costs its sender nothing, and the server a key exchange and a signature. KeyExchanges and
+// LimitSigning bound the two.
 package tlslimit
 
 import (
@@ -23,12 +26,19 @@ const maxBufferBytes = 16 << 10
 // ErrHandshakeTooLarge fails the handshake or the next read of a client that has exceeded the limit.
 var ErrHandshakeTooLarge = errors.New("the client sent a TLS handshake message that needs more than 16 KiB")
 
-// Server is tls.Server with these limits. The result's NetConn is a wrapper, whose own NetConn method returns raw.
-//
-// A read calls awaitTurn once eight or more records have begun since the last call, before they are decrypted. Its
-// error fails the read. nil takes no turns.
-func Server(raw net.Conn, config *tls.Config, awaitTurn func() error) *tls.Conn {
-	limited := &conn{Conn: raw, awaitTurn: awaitTurn}
+// Scheduler shares the processors between one connection and others. An error of its methods fails the handshake or the
+// read.
+type Scheduler interface {
+	// AwaitInputTurn is called once eight or more records have begun since the last call, before they are decrypted.
+	AwaitInputTurn() error
+	// AcquireSigningSlot is called before a key from LimitSigning signs, and release afterwards.
+	AcquireSigningSlot() (release func(), err error)
+}
+
+// Server is tls.Server with these limits. The result's NetConn is a wrapper, whose own NetConn method returns raw. With
+// a nil scheduler, the connection never waits.
+func Server(raw net.Conn, config *tls.Config, scheduler Scheduler) *tls.Conn {
+	limited := &conn{Conn: raw, scheduler: scheduler}
 	secured := tls.Server(limited, config)
 	limited.handshakeBuffer = reflect.ValueOf(secured).Elem().FieldByName("hand")
 	return secured
@@ -38,7 +48,7 @@ func Server(raw net.Conn, config *tls.Config, awaitTurn func() error) *tls.Conn 
 type conn struct {
 	net.Conn
 	handshakeBuffer reflect.Value // a bytes.Buffer
-	awaitTurn       func() error  // nil = no turns
+	scheduler       Scheduler     // may be nil
 
 	stream           recordCounter
 	recordsSinceTurn int
@@ -54,11 +64,11 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(p[:min(len(p), c.stream.payloadLeft+readAheadBytes)])
 	c.recordsSinceTurn += c.stream.count(p[:n])
-	if c.awaitTurn == nil || c.recordsSinceTurn < recordsPerTurn {
+	if c.scheduler == nil || c.recordsSinceTurn < recordsPerTurn {
 		return n, err
 	}
 	c.recordsSinceTurn = 0
-	if err := c.awaitTurn(); err != nil {
+	if err := c.scheduler.AwaitInputTurn(); err != nil {
 		return 0, err
 	}
 	return n, err

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -12,14 +13,36 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/internal/tlslimit"
+	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
 // upload describes a client that sends data and closes its connection.
 type upload struct {
-	version    uint16       // the highest; 0 = the default
-	helloBytes int          // about that many bytes of ALPN names
-	writes     []int        // the sizes of its writes, which reach the socket together
-	awaitTurn  func() error // of the server
+	version    uint16             // the highest; 0 = the default
+	curves     []tls.CurveID      // nil = the default
+	helloBytes int                // about that many bytes of ALPN names
+	writes     []int              // the sizes of its writes, which reach the socket together
+	scheduler  tlslimit.Scheduler // of the server
+}
+
+// scheduler is a tlslimit.Scheduler whose functions may be nil.
+type scheduler struct {
+	awaitTurn   func() error
+	acquireSlot func() (release func(), err error)
+}
+
+func (s scheduler) AwaitInputTurn() error {
+	if s.awaitTurn == nil {
+		return nil
+	}
+	return s.awaitTurn()
+}
+
+func (s scheduler) AcquireSigningSlot() (release func(), err error) {
+	if s.acquireSlot == nil {
+		return func() {}, nil
+	}
+	return s.acquireSlot()
 }
 
 // heldConn holds back what is written while held is not nil.
@@ -56,7 +79,7 @@ func (u upload) send(raw net.Conn, config *tls.Config) {
 // receive copies the data of the upload to w.
 func (u upload) receive(t *testing.T, w io.Writer) (int64, error) {
 	certFile, keyFile, pool := testutil.LoopbackCert(t)
-	certificate, err := tls.LoadX509KeyPair(certFile, keyFile)
+	config, err := tlsreload.ServerConfig(certFile, keyFile, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,13 +94,14 @@ func (u upload) receive(t *testing.T, w io.Writer) (int64, error) {
 	}
 	go u.send(dialed, &tls.Config{
 		RootCAs: pool, ServerName: "127.0.0.1", MaxVersion: u.version, DynamicRecordSizingDisabled: true,
-		NextProtos: slices.Repeat([]string{strings.Repeat("x", 99)}, u.helloBytes/100),
+		CurvePreferences: u.curves,
+		NextProtos:       slices.Repeat([]string{strings.Repeat("x", 99)}, u.helloBytes/100),
 	})
 	accepted, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := tlslimit.Server(accepted, &tls.Config{Certificates: []tls.Certificate{certificate}}, u.awaitTurn)
+	server := tlslimit.Server(accepted, config, u.scheduler)
 	defer server.Close()
 	return io.Copy(w, server)
 }
@@ -119,7 +143,8 @@ func TestServer_TakesTurnsByRecords(t *testing.T) {
 		"mixed": slices.Repeat(append([]int{full}, slices.Repeat([]int{20}, 200)...), 5),
 	} {
 		counted := &recordsPerTurn{0}
-		if _, err := (upload{writes: writes, awaitTurn: counted.takeTurn}).receive(t, counted); err != nil {
+		u := upload{writes: writes, scheduler: scheduler{awaitTurn: counted.takeTurn}}
+		if _, err := u.receive(t, counted); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if most := slices.Max(*counted); most > 40 {
@@ -133,7 +158,8 @@ func TestServer_TakesTurnsByRecords(t *testing.T) {
 
 func TestServer_FailsReadWithoutTurn(t *testing.T) {
 	t.Parallel()
-	u := upload{writes: slices.Repeat([]int{20}, 100), awaitTurn: func() error { return net.ErrClosed }}
+	closed := scheduler{awaitTurn: func() error { return net.ErrClosed }}
+	u := upload{writes: slices.Repeat([]int{20}, 100), scheduler: closed}
 	if _, err := u.receive(t, io.Discard); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("got %v, want %v", err, net.ErrClosed)
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/tlslimit"
 )
 
 // retryInterval is how soon unusable files are read again although they look unchanged: neither a change of owner nor
@@ -76,7 +78,7 @@ func (r *Reloader[T]) statFiles() []fileVersion {
 }
 
 // ServerConfig returns a server configuration that presents the current certificate of two PEM files to each new
-// connection. protocols are offered by ALPN.
+// connection, within the limits of package tlslimit. protocols are offered by ALPN.
 func ServerConfig(certFile, keyFile string, log *slog.Logger, protocols ...string) (*tls.Config, error) {
 	r, err := New([]string{certFile, keyFile}, func() (*tls.Certificate, error) {
 		pair, err := tls.LoadX509KeyPair(certFile, keyFile)
@@ -89,7 +91,9 @@ func ServerConfig(certFile, keyFile string, log *slog.Logger, protocols ...strin
 		return nil, err
 	}
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: protocols,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return r.Current(), nil },
+		MinVersion: tls.VersionTLS12, NextProtos: protocols, CurvePreferences: tlslimit.KeyExchanges(),
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return tlslimit.LimitSigning(r.Current(), hello), nil
+		},
 	}, nil
 }

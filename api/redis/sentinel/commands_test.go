@@ -2,7 +2,9 @@ package sentinel_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
@@ -85,6 +87,17 @@ func TestLimits_BoundEachConnection(t *testing.T) {
 	c.want("SUBSCRIBE b", "*[subscribe b :32]")
 	for _, input := range []string{"*17", "*1\r\n$5000", "*1\r\n:1", "POST / HTTP/1.1"} {
 		n.dial().want(input, "-ERR Protocol error", closed)
+	}
+}
+
+func TestLimits_EachCommandTakesTurn(t *testing.T) {
+	t.Parallel()
+	const commands = 5
+	var turns atomic.Int64
+	c := startNode(t, "a", func(c *sentinel.Config) { c.Connections.Yield = func() { turns.Add(1) } }).dial()
+	c.want(strings.Repeat("PING\r\n", commands), slices.Repeat([]string{"+PONG"}, commands)...)
+	if got := turns.Load(); got != commands {
+		t.Errorf("a pipeline of %d commands took %d turns", commands, got)
 	}
 }
 

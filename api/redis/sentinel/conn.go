@@ -44,7 +44,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 		protocol: 2,
 	}
 	if s.tls != nil {
-		c.socket = tlslimit.Server(raw, s.tls, raw.AwaitInputTurn)
+		c.socket = tlslimit.Server(raw, s.tls, raw)
 	}
 	c.out.To = c
 	return c
@@ -69,31 +69,26 @@ func (c *conn) serve() {
 		if _, malformed := errors.AsType[resp.ProtocolError](err); err != nil && !malformed {
 			return
 		}
-		open = c.handleFrame(f, errors.Join(err, f.Rejected))
-		c.paceClient()
+		open = c.paceClient() && c.handleFrame(f, errors.Join(err, f.Rejected))
 	}
 }
 
-// A client may send commandBurst commands at once; discovery needs about five. Then it takes turns, and without a key
-// it may send one command every keylessInterval.
+// A client without a key may send commandBurst commands at once; discovery needs about five. Then it may send one
+// command every keylessInterval.
 const (
 	commandBurst    = 32
 	keylessInterval = 50 * time.Millisecond
 )
 
-func (c *conn) paceClient() {
+// paceClient precedes each command. It returns false if the connection was closed meanwhile. The commands of a burst
+// take turns, too: thousands of connections can each send one.
+func (c *conn) paceClient() (open bool) {
 	c.commands++
-	if c.commands <= commandBurst {
-		return
+	if c.commands > commandBurst && !c.authenticated { // only this goroutine writes it
+		c.server.sleep(keylessInterval)
 	}
-	if c.authenticated { // only this goroutine writes it
-		c.raw.AwaitRequestTurn()
-		return
-	}
-	select {
-	case <-time.After(keylessInterval):
-	case <-c.server.ctx.Done():
-	}
+	c.raw.AwaitRequestTurn()
+	return c.raw.Context().Err() == nil
 }
 
 // handleFrame replies to a command, or to the error of parsing it. It returns false if the connection must close.

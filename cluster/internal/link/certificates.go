@@ -76,8 +76,9 @@ func newSelfSignedTLS() (*selfSignedTLS, error) {
 	}
 	cert := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 	return &selfSignedTLS{&tls.Config{
-		MinVersion:   tls.VersionTLS13,
-		Certificates: []tls.Certificate{cert},
+		MinVersion:       tls.VersionTLS13,
+		CurvePreferences: tlslimit.KeyExchanges(),
+		Certificates:     []tls.Certificate{cert},
 		// Only a peer with CA-signed certificates requests a client certificate. Receiving this self-signed one lets it
 		// report that the two nodes' TLS settings differ.
 		GetClientCertificate:        func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },

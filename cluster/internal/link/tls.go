@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 
+	"github.com/hydrastore/hydrastore/internal/tlslimit"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
@@ -51,6 +52,7 @@ func (c *certFileTLSProvider) load() (*tls.Config, error) {
 	}
 	return &tls.Config{
 		MinVersion:                  tls.VersionTLS13,
+		CurvePreferences:            tlslimit.KeyExchanges(),
 		Certificates:                []tls.Certificate{cert},
 		RootCAs:                     pool,
 		ClientCAs:                   pool,

@@ -1,0 +1,45 @@
+package tlslimit
+
+import (
+	"crypto"
+	"crypto/tls"
+	"io"
+)
+
+// KeyExchanges returns a value for tls.Config.CurvePreferences: the defaults of Go 1.26 without P-521, which costs the
+// server several times as much as any other. Every TLS 1.3 client supports P-256 (RFC 8446, section 9.1).
+func KeyExchanges() []tls.CurveID {
+	return []tls.CurveID{
+		tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024, tls.X25519, tls.CurveP256, tls.CurveP384,
+	}
+}
+
+// LimitSigning returns the certificate for one handshake, as a result of tls.Config.GetCertificate. If the connection
+// is from Server and has a Scheduler, the key signs only while it holds a slot. A turn would not do: an RSA signature
+// can take longer than a goroutine's time slice.
+func LimitSigning(certificate *tls.Certificate, hello *tls.ClientHelloInfo) *tls.Certificate {
+	c, isLimited := hello.Conn.(*conn)
+	key, canSign := certificate.PrivateKey.(crypto.Signer)
+	if !isLimited || c.scheduler == nil || !canSign {
+		return certificate
+	}
+	limited := *certificate
+	limited.PrivateKey = scheduledSigner{key, c.scheduler}
+	return &limited
+}
+
+// scheduledSigner is a key that signs in a slot of its scheduler.
+type scheduledSigner struct {
+	crypto.Signer
+	scheduler Scheduler
+}
+
+// Sign implements crypto.Signer.
+func (s scheduledSigner) Sign(random io.Reader, digest []byte, options crypto.SignerOpts) ([]byte, error) {
+	release, err := s.scheduler.AcquireSigningSlot()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return s.Signer.Sign(random, digest, options)
+}
