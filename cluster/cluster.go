@@ -361,6 +361,10 @@ func (c *Cluster) CountCommandsTowardSnapshot(n int) {
 	c.store.SnapshotTrigger().CountCommandsTowardSnapshot(n)
 }
 
+// CountStateGrowth reports the bytes by which applied entries have enlarged the state, or a negative number if it has
+// shrunk. The disk's reserve then has space for a snapshot of that state. An upper estimate suffices.
+func (c *Cluster) CountStateGrowth(bytes int64) { c.store.SnapshotTrigger().CountStateGrowth(bytes) }
+
 // StorageStats returns disk statistics. Each call resets the maximum append latency.
 func (c *Cluster) StorageStats() storage.Stats { return c.store.Stats() }
 

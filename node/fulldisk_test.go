@@ -103,6 +103,29 @@ func TestFullDisk_RedisClientsLogOut(t *testing.T) {
 	}
 }
 
+// Copies add almost nothing to the log. If no snapshot of them fitted, the log could not be compacted any more.
+func TestFullDisk_ReserveGrowsWithCopies(t *testing.T) {
+	t.Parallel()
+	const valueBytes, copies = 100 << 10, 100
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		config.Cluster.Faults.FreeBytes = func() uint64 { return 128<<20 + valueBytes*copies }
+	})
+	conn := c.application(t)(0)
+	run := func(name string, args ...string) error {
+		return conn.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0].Err
+	}
+	if err := run("set", "original", strings.Repeat("x", valueBytes)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range copies {
+		if err := run("copy", "original", fmt.Sprint(i)); err != nil && !errors.Is(err, contract.ErrNoSpace) {
+			t.Fatal(err)
+		}
+	}
+	isRejected := func() bool { return errors.Is(run("incr", "probe"), contract.ErrNoSpace) }
+	testutil.Eventually(t, "a rejected write", isRejected)
+}
+
 // Equal disks fill together. The cluster rejects new data at every node once no quorum has space, also after a restart.
 func TestFullDisk_QuorumRejectsNewData(t *testing.T) {
 	t.Parallel()

@@ -19,6 +19,7 @@ type clusterFSM struct {
 
 func (f *clusterFSM) Apply(entries []cluster.Entry) error {
 	f.log.leader.onApplying()
+	bytesBefore := f.fsm.MemoryBytes()
 	for _, e := range entries {
 		started := time.Now()
 		applied, err := f.fsm.Apply(e.Index, e.Term, e.Data)
@@ -30,6 +31,7 @@ func (f *clusterFSM) Apply(entries []cluster.Entry) error {
 		f.deliverResults(e, applied)
 		f.log.barriers.run()
 	}
+	f.log.cluster.CountStateGrowth(f.fsm.MemoryBytes() - bytesBefore)
 	return nil
 }
 

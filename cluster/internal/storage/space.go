@@ -59,10 +59,12 @@ func newSpaceMeter(cfg Config) *spaceMeter {
 }
 
 // measure returns the state of the disk, or false if it is unknown. The next snapshot may be larger than the newest by
-// the growth of the log since then. That growth counts twice: the next snapshot keeps its space, and the one after it
-// needs as much again. A snapshot that is being written uses the space that was reserved for it.
+// the growth of the log since then, or by that of the state: a short command can copy a large value. That growth counts
+// twice: the next snapshot keeps its space, and the one after it needs as much again. A snapshot that is being written
+// uses the space that was reserved for it.
 func (m *spaceMeter) measure(since logGrowth) (Space, bool) {
-	forSnapshot := max(0, m.newestBytes.Load()+2*int64(since.bytes)-m.unfinishedBytes.Load())
+	growth := max(int64(since.bytes), since.stateBytes)
+	forSnapshot := max(0, m.newestBytes.Load()+2*growth-m.unfinishedBytes.Load())
 	free, known := m.freeBytes()
 	space := Space{Free: free, Reserve: m.reserveBytes + uint64(forSnapshot)}
 	m.nearlyFull.Store(known && space.IsNearlyFull())

@@ -51,6 +51,11 @@ func TestSpace_ReservesLogSegmentAndSnapshot(t *testing.T) {
 		wantReserve("after it was cancelled", 5)
 		store(t, s, entries(6, 7, 1))
 		wantReserve("after two entries of 7 bytes", 5+2*14)
+		s.SnapshotTrigger().CountStateGrowth(1000)
+		s.SnapshotTrigger().CountStateGrowth(-400)
+		wantReserve("after they have enlarged the state by 600 bytes", 5+2*600)
+		snapshot(t, s, 7, 1)
+		wantReserve("after the next snapshot", 5)
 	})
 }
 

@@ -39,7 +39,10 @@ type SnapshotTrigger struct {
 }
 
 // logGrowth counts what has been appended to the log.
-type logGrowth struct{ entries, bytes, commands uint64 }
+type logGrowth struct {
+	entries, bytes, commands uint64
+	stateBytes               int64 // by which applying it has enlarged the state; negative if the state has shrunk
+}
 
 func newSnapshotTrigger(cfg Config, space *spaceMeter) *SnapshotTrigger {
 	return &SnapshotTrigger{
@@ -53,6 +56,13 @@ func (t *SnapshotTrigger) CountCommandsTowardSnapshot(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since.commands += uint64(n)
+}
+
+// CountStateGrowth counts the bytes by which applied entries have enlarged the state; they may be negative.
+func (t *SnapshotTrigger) CountStateGrowth(bytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.since.stateBytes += bytes
 }
 
 // ShouldSnapshot reports whether the log since the latest snapshot has reached Config.SnapshotBytes or that snapshot's
@@ -156,4 +166,5 @@ func (t *SnapshotTrigger) recordSnapshot(covered logGrowth, size uint64) {
 	t.since.entries -= min(t.since.entries, covered.entries)
 	t.since.bytes -= min(t.since.bytes, covered.bytes)
 	t.since.commands -= min(t.since.commands, covered.commands)
+	t.since.stateBytes -= covered.stateBytes
 }
