@@ -10,10 +10,11 @@ import (
 
 // The groups of flows besides those of the applications.
 const (
-	groupRevocations = "revocations" // logouts and revocations without an application's key
-	groupLogins      = "logins"      // the steps of logins, which would otherwise each wait a turn of all active users
-	groupRequests    = "requests"    // all other requests by REST, forward auth, pages and compatibility protocols
-	groupCluster     = "cluster"     // the nodes' own writes, such as queued touches, and those of operators
+	groupRevocations = "revocations"  // logouts and revocations without an application's key
+	groupUnknownKeys = "unknown keys" // logouts with a key that this node does not know, which any client can send
+	groupLogins      = "logins"       // the steps of logins, which would otherwise each wait a turn of all active users
+	groupRequests    = "requests"     // all other requests by REST, forward auth, pages and compatibility protocols
+	groupCluster     = "cluster"      // the nodes' own writes, such as queued touches, and those of operators
 )
 
 // Flow names the share of the log that a command uses. Groups have equal shares, and so do the owners within a group.
@@ -48,6 +49,8 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	switch {
 	case isRevocation(c) && owner.IsApplication:
 		return applicationRevocationFlow(owner)
+	case isRevocation(c) && key != nil && owner == fsm.KeyOwner{}:
+		return Flow{Group: groupUnknownKeys}
 	case isRevocation(c):
 		return Flow{Group: groupRevocations, Owner: owner}
 	case caller.GetSystem() || isMaintenance(c):
