@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
 // A node exits when it cannot write its log. Replicas write the same bytes, so equal disks fill together. Each node
@@ -12,6 +14,12 @@ import (
 
 // spacePollInterval is how often a node measures its free space.
 const spacePollInterval = 100 * time.Millisecond
+
+// NearlyFullSnapshotBytes is the growth of the log after which a node with a nearly full disk tries to compact it.
+const NearlyFullSnapshotBytes = storage.NearlyFullSnapshotBytes
+
+// NewestSnapshotIndex returns the index up to which this node can compact its log, or 0. It never blocks.
+func (c *Cluster) NewestSnapshotIndex() uint64 { return c.store.NewestSnapshotIndex() }
 
 // CheckDiskSpace returns an error if this node's disk is nearly full. It never blocks.
 func (c *Cluster) CheckDiskSpace() error {

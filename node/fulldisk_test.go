@@ -111,19 +111,57 @@ func TestFullDisk_ReserveGrowsWithCopies(t *testing.T) {
 		config.Cluster.Faults.FreeBytes = func() uint64 { return 128<<20 + valueBytes*copies }
 	})
 	conn := c.application(t)(0)
-	run := func(name string, args ...string) error {
-		return conn.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0].Err
-	}
-	if err := run("set", "original", strings.Repeat("x", valueBytes)); err != nil {
+	if err := execOne(t, conn, "set", "original", strings.Repeat("x", valueBytes)); err != nil {
 		t.Fatal(err)
 	}
 	for i := range copies {
-		if err := run("copy", "original", fmt.Sprint(i)); err != nil && !errors.Is(err, contract.ErrNoSpace) {
+		if err := execOne(t, conn, "copy", "original", fmt.Sprint(i)); err != nil && !errors.Is(err, contract.ErrNoSpace) {
 			t.Fatal(err)
 		}
 	}
-	isRejected := func() bool { return errors.Is(run("incr", "probe"), contract.ErrNoSpace) }
+	isRejected := func() bool { return errors.Is(execOne(t, conn, "incr", "probe"), contract.ErrNoSpace) }
 	testutil.Eventually(t, "a rejected write", isRejected)
+}
+
+// Deletions add no data, but their entries would fill a disk on which no snapshot fits.
+func TestFullDisk_EachApplicationHasShareOfReserve(t *testing.T) {
+	t.Parallel()
+	const keys, paddingBytes = 200, 60_000 // together more than a share
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+	flooder, other := c.namedApplication(t, "shop")(0), c.namedApplication(t, "blog")(0)
+	for i := range keys {
+		if err := execOne(t, flooder, "set", fmt.Sprint(i), "v"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := execOne(t, other, "set", "k", "v"); err != nil {
+		t.Fatal(err)
+	}
+	free.Store(15 << 20)
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
+
+	deleted := 0
+	deleteNext := func() error {
+		return execOne(t, flooder, "del", fmt.Sprint(deleted), strings.Repeat("x", paddingBytes))
+	}
+	for deleted < keys && deleteNext() == nil {
+		deleted++
+	}
+	if err := deleteNext(); !errors.Is(err, contract.ErrNoSpace) || deleted*paddingBytes < 7<<20 {
+		t.Fatalf("after %d deletions: got %v, want ErrNoSpace at about 8 MiB", deleted, err)
+	}
+	if err := execOne(t, other, "del", "k"); err != nil {
+		t.Errorf("the logout of another application: %v", err)
+	}
+
+	free.Store(100 << 20) // still nearly full, but a snapshot fits
+	testutil.Eventually(t, "a deletion after the next snapshot", deleteNext)
+}
+
+func execOne(t *testing.T, conn contract.Keyspace, name string, args ...string) error {
+	return conn.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0].Err
 }
 
 // Equal disks fill together. The cluster rejects new data at every node once no quorum has space, also after a restart.

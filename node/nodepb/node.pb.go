@@ -506,6 +506,7 @@ type FullDisks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Names of the voters whose disks are nearly full. Empty as long as a quorum of voters has space.
 	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	SnapshotIndex uint64   `protobuf:"varint,2,opt,name=snapshot_index,json=snapshotIndex,proto3" json:"snapshot_index,omitempty"` // the lowest among the newest snapshots of those voters
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -547,6 +548,13 @@ func (x *FullDisks) GetNames() []string {
 	return nil
 }
 
+func (x *FullDisks) GetSnapshotIndex() uint64 {
+	if x != nil {
+		return x.SnapshotIndex
+	}
+	return 0
+}
+
 type HeartbeatResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Term           uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`                     // the node's Raft term, which confirms leadership for the next heartbeat
@@ -557,6 +565,7 @@ type HeartbeatResponse struct {
 	ClockUs        int64                  `protobuf:"zigzag64,6,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`                      // the node's monotonic clock
 	DiskFree       *uint64                `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3,oneof" json:"disk_free,omitempty"`               // bytes available on the disk of the node's data directory
 	DiskNearlyFull bool                   `protobuf:"varint,8,opt,name=disk_nearly_full,json=diskNearlyFull,proto3" json:"disk_nearly_full,omitempty"` // that disk has less than its reserve
+	SnapshotIndex  uint64                 `protobuf:"varint,9,opt,name=snapshot_index,json=snapshotIndex,proto3" json:"snapshot_index,omitempty"`      // of the node's newest snapshot; 0 = none
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -645,6 +654,13 @@ func (x *HeartbeatResponse) GetDiskNearlyFull() bool {
 		return x.DiskNearlyFull
 	}
 	return false
+}
+
+func (x *HeartbeatResponse) GetSnapshotIndex() uint64 {
+	if x != nil {
+		return x.SnapshotIndex
+	}
+	return 0
 }
 
 // PeersResponse is the leader's view of the other nodes, based on their heartbeat responses.
@@ -923,9 +939,10 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\x12failures_tolerated\x18\b \x01(\rR\x11failuresTolerated\x12A\n" +
 	"\n" +
 	"full_disks\x18\t \x01(\v2\x1d.hydrastore.node.v1.FullDisksH\x00R\tfullDisks\x88\x01\x01B\r\n" +
-	"\v_full_disks\"!\n" +
+	"\v_full_disks\"H\n" +
 	"\tFullDisks\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\x96\x02\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x12%\n" +
+	"\x0esnapshot_index\x18\x02 \x01(\x04R\rsnapshotIndex\"\xbd\x02\n" +
 	"\x11HeartbeatResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x17\n" +
 	"\awall_us\x18\x02 \x01(\x12R\x06wallUs\x12#\n" +
@@ -934,7 +951,8 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x19\n" +
 	"\bclock_us\x18\x06 \x01(\x12R\aclockUs\x12 \n" +
 	"\tdisk_free\x18\a \x01(\x04H\x00R\bdiskFree\x88\x01\x01\x12(\n" +
-	"\x10disk_nearly_full\x18\b \x01(\bR\x0ediskNearlyFullB\f\n" +
+	"\x10disk_nearly_full\x18\b \x01(\bR\x0ediskNearlyFull\x12%\n" +
+	"\x0esnapshot_index\x18\t \x01(\x04R\rsnapshotIndexB\f\n" +
 	"\n" +
 	"_disk_free\"\x97\x02\n" +
 	"\rPeersResponse\x12<\n" +

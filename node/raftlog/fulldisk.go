@@ -1,7 +1,9 @@
 package raftlog
 
 import (
+	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -20,21 +22,23 @@ const fullDiskRetryAfter = 10 * time.Second
 // responds and has space. The result is nil if too few voters respond to decide.
 func (l *Log) fullDisks(members []cluster.Member) *nodepb.FullDisks {
 	var voters, withSpace int
-	var names []string
+	full := &nodepb.FullDisks{SnapshotIndex: math.MaxUint64}
 	now := l.config.Clock.Monotonic()
 	for _, m := range members {
 		if m.Suffrage != cluster.Voter {
 			continue
 		}
 		voters++
-		full, responds := l.peers.isDiskNearlyFull(m.ID, now)
+		disk, responds := l.peers.disk(m.ID, now)
 		if m.Self {
-			full, responds = l.cluster.CheckDiskSpace() != nil, true
+			disk = diskState{nearlyFull: l.cluster.CheckDiskSpace() != nil, snapshotIndex: l.cluster.NewestSnapshotIndex()}
+			responds = true
 		}
 		switch {
 		case !responds:
-		case full:
-			names = append(names, m.Name)
+		case disk.nearlyFull:
+			full.Names = append(full.Names, m.Name)
+			full.SnapshotIndex = min(full.SnapshotIndex, disk.snapshotIndex)
 		default:
 			withSpace++
 		}
@@ -42,16 +46,20 @@ func (l *Log) fullDisks(members []cluster.Member) *nodepb.FullDisks {
 	switch quorum := voters/2 + 1; {
 	case withSpace >= quorum:
 		return &nodepb.FullDisks{}
-	case withSpace+len(names) >= quorum:
-		return &nodepb.FullDisks{Names: names}
+	case withSpace+len(full.Names) >= quorum:
+		return full
 	}
 	return nil
 }
 
 // recordFullDisks adopts the leader's decision. Without one, the previous decision stays in force.
 func (l *Log) recordFullDisks(decision *nodepb.FullDisks) {
-	if decision != nil {
-		l.lastFullDisks.Store(decision)
+	if decision == nil {
+		return
+	}
+	previous := l.lastFullDisks.Swap(decision)
+	if previous.GetSnapshotIndex() != decision.SnapshotIndex || len(decision.Names) == 0 {
+		l.reserveShares.Reset()
 	}
 }
 
@@ -72,14 +80,30 @@ func (l *Log) checkQuorumHasSpace() error {
 	return err
 }
 
-// checkDiskSpace rejects a command that adds data while no quorum has disk space.
-func (l *Log) checkDiskSpace(c *fsmpb.Command) error {
-	full := l.checkQuorumHasSpace()
-	if full == nil || !batching.CanGrowStoredData(c, l.machine) {
-		return nil
+// reserveShareBytes is what one flow may append through one node between two snapshots of the nearly full nodes. It is
+// just enough to cause the next snapshot, and holds about 50,000 logouts.
+const reserveShareBytes = cluster.NearlyFullSnapshotBytes
+
+// submitToReserve is Submit while no quorum has disk space; full is the reason. It rejects commands that add data. The
+// others still grow the log, which cannot be compacted if no snapshot fits. So each flow has a share of the reserve.
+func (l *Log) submitToReserve(ctx context.Context, c *fsmpb.Command, full error) (*fsmpb.Result, uint64, error) {
+	if batching.CanGrowStoredData(c, l.machine) {
+		return nil, 0, errNoSpace("nothing new can be stored: %v; reads and deletions still work", full)
 	}
+	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
+	if !flow.IsCluster() && !l.reserveShares.Take(flow, bytes, reserveShareBytes) {
+		return nil, 0, errNoSpace("the caller's recent writes fill its share of the disks' reserve: %v", full)
+	}
+	result, index, err := l.submit(ctx, c)
+	if err != nil && session.CodeOf(err) != session.CodeOutcomeUnknown {
+		l.reserveShares.Refund(flow, bytes)
+	}
+	return result, index, err
+}
+
+func errNoSpace(format string, full error) error {
 	return &session.Error{
 		Code: session.CodeUnavailable, RetryAfter: fullDiskRetryAfter, Err: contract.ErrNoSpace,
-		Message: fmt.Sprintf("nothing new can be stored: %v; reads and deletions still work; free some disk space", full),
+		Message: fmt.Sprintf(format, full) + "; free some disk space",
 	}
 }

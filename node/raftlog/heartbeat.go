@@ -215,5 +215,6 @@ func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatResp
 		Term: l.cluster.Term(), WallUs: l.config.Clock.Wall().UnixMicro(), AppliedIndex: l.cluster.AppliedIndex(),
 		Version: l.config.Version, DiskFree: l.cluster.DiskFree(), DiskNearlyFull: l.cluster.CheckDiskSpace() != nil,
 		Incarnation: l.cluster.Incarnation(), ClockUs: l.config.Clock.Monotonic().Microseconds(),
+		SnapshotIndex: l.cluster.NewestSnapshotIndex(),
 	}
 }

@@ -72,6 +72,7 @@ type Log struct {
 	barriers  barrierQueue
 
 	lastFullDisks atomic.Pointer[nodepb.FullDisks] // the leader's last decision; nil = none since the start
+	reserveShares batching.EntryShares             // see submitToReserve
 
 	stopped  chan struct{} // closed at shutdown to release all waiters
 	stopOnce sync.Once
@@ -147,9 +148,13 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	if err := l.checkHungDisk(); err != nil {
 		return nil, 0, err
 	}
-	if err := l.checkDiskSpace(c); err != nil {
-		return nil, 0, err
+	if full := l.checkQuorumHasSpace(); full != nil {
+		return l.submitToReserve(ctx, c, full)
 	}
+	return l.submit(ctx, c)
+}
+
+func (l *Log) submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := l.outbox.Submit(ctx, c)
 	if err != nil {
 		err = l.annotateErrorIfDiskHung(err)

@@ -18,8 +18,14 @@ type peerState struct {
 	applied uint64
 	version string
 	free    *uint64
-	full    bool          // its disk is nearly full
+	disk    diskState
 	at      time.Duration // time of the reply, by the leader's monotonic clock
+}
+
+// diskState is what the leader needs to decide whether the cluster accepts new data.
+type diskState struct {
+	nearlyFull    bool
+	snapshotIndex uint64 // of the newest snapshot
 }
 
 func newPeerTracker() *peerTracker { return &peerTracker{last: map[string]peerState{}} }
@@ -27,15 +33,18 @@ func newPeerTracker() *peerTracker { return &peerTracker{last: map[string]peerSt
 func (p *peerTracker) recordReply(id string, r *nodepb.HeartbeatResponse, at time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.last[id] = peerState{applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, full: r.DiskNearlyFull, at: at}
+	p.last[id] = peerState{
+		applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, at: at,
+		disk: diskState{nearlyFull: r.DiskNearlyFull, snapshotIndex: r.SnapshotIndex},
+	}
 }
 
-// isDiskNearlyFull returns the state of a node's disk, and whether the node has replied recently.
-func (p *peerTracker) isDiskNearlyFull(id string, now time.Duration) (full, alive bool) {
+// disk returns the state of a node's disk, and whether the node has replied recently.
+func (p *peerTracker) disk(id string, now time.Duration) (_ diskState, alive bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known, replied := p.last[id]
-	return known.full, replied && now-known.at < livenessWindow
+	return known.disk, replied && now-known.at < livenessWindow
 }
 
 // report lists the peers' state as of now.

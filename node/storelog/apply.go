@@ -159,7 +159,7 @@ func (l *Log) recordAppliedHead(h *logHead) {
 		l.logger.Info("re-encryption finished", "key", l.config.Keys.ID())
 	}
 	if known != nil && known.Previous.ID != h.Previous.ID {
-		l.shares.reset()
+		l.shares.Reset()
 	}
 	if known == nil || known.Snapshot.ID == h.Snapshot.ID {
 		return

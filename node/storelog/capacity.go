@@ -34,7 +34,7 @@ func (l *Log) isStoreNearlyFull() bool {
 // isFullStoreRetryDue reports whether the store, or a flow's share of it, is full and the pause after the last
 // compaction is over.
 func (l *Log) isFullStoreRetryDue() bool {
-	isFull := l.isStoreFull() || l.shares.isExceeded()
+	isFull := l.isStoreFull() || l.shares.IsExceeded()
 	return isFull && int64(l.config.Monotonic()) >= l.snapshots.fullRetryAt.Load()
 }
 

@@ -128,7 +128,7 @@ type Log struct {
 
 	waiting    sync.Map // entry id → *pendingWrite
 	snapshots  localSnapshotState
-	shares     entryShares
+	shares     batching.EntryShares
 	reseed     chan struct{}
 	ctx        context.Context
 	cancel     context.CancelFunc

@@ -1,7 +1,6 @@
 package storelog
 
 import (
-	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -19,42 +18,6 @@ const (
 	// stagedPart of the store's memory is for one large command from each server.
 	stagedPart = 32
 )
-
-// entryShares counts the bytes that each flow has appended through this server since entries were last deleted. The
-// zero value is ready, and it is safe for concurrent use.
-type entryShares struct {
-	mu       sync.Mutex
-	appended map[batching.Flow]int64
-	exceeded bool
-}
-
-// take counts a command, unless its flow has already appended limit bytes.
-func (s *entryShares) take(f batching.Flow, bytes, limit int64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.appended[f] >= limit {
-		s.exceeded = true
-		return false
-	}
-	if s.appended == nil {
-		s.appended = map[batching.Flow]int64{}
-	}
-	s.appended[f] += bytes
-	return true
-}
-
-// isExceeded reports whether take has failed since the last reset.
-func (s *entryShares) isExceeded() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.exceeded
-}
-
-func (s *entryShares) reset() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.appended, s.exceeded = nil, false
-}
 
 // checkStagedSize rejects the chunks of a command that is too large for the store. Snapshots contain the chunks that
 // the servers have staged, and the memory budget does not count them.
@@ -80,7 +43,7 @@ func (l *Log) takeShare(c *fsmpb.Command) error {
 	}
 	flow := batching.FlowOf(c, l.machine)
 	share := max(minShareBytes, (free-reserveBytes(h))/int64(2*max(1, len(h.Servers))))
-	if flow.IsCluster() || l.shares.take(flow, int64(c.SizeVT()), share) {
+	if flow.IsCluster() || l.shares.Take(flow, int64(c.SizeVT()), share) {
 		return nil
 	}
 	return &session.Error{

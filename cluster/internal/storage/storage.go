@@ -93,6 +93,12 @@ func (s *Storage) VerifySnapshot() { s.snapshots.verifyNewest() }
 // NewestSnapshotBytes returns the size of the newest snapshot, or 0 if there is none.
 func (s *Storage) NewestSnapshotBytes() int64 { return s.snapshots.space.newestBytes.Load() }
 
+// NewestSnapshotIndex returns the index of the newest snapshot, or 0 if there is none.
+func (s *Storage) NewestSnapshotIndex() uint64 {
+	newest, _ := s.snapshots.newestSnapshot()
+	return newest.at.index
+}
+
 // MeasureSpace returns the state of the disk, or false if it is unknown. Call it regularly: while the last result is
 // nearly full, the store compacts the log early and keeps only one snapshot. It can block on a hung network disk.
 func (s *Storage) MeasureSpace() (Space, bool) { return s.space.measure(s.trigger.currentLogGrowth()) }

@@ -20,7 +20,7 @@ const catchUpFactor = 16
 
 // On a nearly full disk the log is compacted early and kept short, so that it reuses its space within the reserve.
 const (
-	nearlyFullSnapshotBytes = 8 << 20
+	NearlyFullSnapshotBytes = 8 << 20
 	nearlyFullTrailingBytes = 4 << 20
 )
 
@@ -72,7 +72,7 @@ func (t *SnapshotTrigger) CountStateGrowth(bytes int64) {
 func (t *SnapshotTrigger) ShouldSnapshot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.damaged || (t.space.nearlyFull.Load() && t.since.bytes >= nearlyFullSnapshotBytes) {
+	if t.damaged || (t.space.nearlyFull.Load() && t.since.bytes >= NearlyFullSnapshotBytes) {
 		return true
 	}
 	share := max(1, float64(t.snapshotBytes)/float64(t.maxBytes))

@@ -1,0 +1,50 @@
+package batching
+
+import "sync"
+
+// EntryShares counts the bytes that each flow has appended through this node since the log was last compacted. A log
+// that is short of space uses it, so that one flow cannot take what is left. The zero value is ready, and it is safe
+// for concurrent use.
+type EntryShares struct {
+	mu       sync.Mutex
+	appended map[Flow]int64
+	exceeded bool
+}
+
+// Take counts a command, unless its flow has already appended limit bytes.
+func (s *EntryShares) Take(f Flow, bytes, limit int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.appended[f] >= limit {
+		s.exceeded = true
+		return false
+	}
+	if s.appended == nil {
+		s.appended = map[Flow]int64{}
+	}
+	s.appended[f] += bytes
+	return true
+}
+
+// Refund undoes Take for a command that was not appended.
+func (s *EntryShares) Refund(f Flow, bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if appended, counted := s.appended[f]; counted { // not after Reset
+		s.appended[f] = max(0, appended-bytes)
+	}
+}
+
+// IsExceeded reports whether Take has failed since the last Reset.
+func (s *EntryShares) IsExceeded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.exceeded
+}
+
+// Reset returns their whole shares to all flows.
+func (s *EntryShares) Reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.appended, s.exceeded = nil, false
+}
