@@ -30,17 +30,18 @@ type pressureOptions struct {
 
 // pressureRow is the result of one case on one target. Rates are per second.
 type pressureRow struct {
-	Case       string         `json:"case"`
-	Peer       string         `json:"peer"`
-	Capacity   float64        `json:"capacity_per_s"` // with 24 clients; 0 unless the case offers a multiple of it
-	Offered    float64        `json:"offered_per_s"`  // in the last period
-	Goodput    float64        `json:"goodput_per_s"`  // in the last period
-	Sent       int64          `json:"sent"`           // in all periods
-	Unknown    int64          `json:"unknown"`        // of those
-	Bystanders bystanderStats `json:"bystanders"`
-	Idle       bystanderStats `json:"bystanders_idle"` // before the first case
-	PeakMemory int64          `json:"peak_memory_bytes"`
-	MemoryMiB  int            `json:"memory_limit_mib"` // of Hydrastore
+	Case           string         `json:"case"`
+	Peer           string         `json:"peer"`
+	Capacity       float64        `json:"capacity_per_s"`        // with 24 clients; 0 unless the case offers a multiple of it
+	SharedCapacity float64        `json:"shared_capacity_per_s"` // likewise, but beside the bystanders
+	Offered        float64        `json:"offered_per_s"`         // in the last period
+	Goodput        float64        `json:"goodput_per_s"`         // in the last period
+	Sent           int64          `json:"sent"`                  // in all periods
+	Unknown        int64          `json:"unknown"`               // of those
+	Bystanders     bystanderStats `json:"bystanders"`
+	Idle           bystanderStats `json:"bystanders_idle"` // before the first case
+	PeakMemory     int64          `json:"peak_memory_bytes"`
+	MemoryMiB      int            `json:"memory_limit_mib"` // of Hydrastore
 }
 
 // measurePressure runs the chosen cases. If they are all, it also measures the state's lock.
@@ -121,6 +122,9 @@ func (o pressureOptions) measureCase(
 		if row.Capacity, err = o.measureCapacity(ctx, newCaller); err != nil {
 			return err
 		}
+		if row.SharedCapacity, err = o.measureSharedCapacity(ctx, newCaller, b); err != nil {
+			return err
+		}
 	}
 	var (
 		requests  tally
@@ -165,6 +169,17 @@ func (o pressureOptions) measureCapacity(ctx context.Context, newCaller callerFa
 	return capacity, err
 }
 
+// measureSharedCapacity is measureCapacity while the bystanders take their part of the processors, as they do during
+// the overload.
+func (o pressureOptions) measureSharedCapacity(
+	ctx context.Context, newCaller callerFactory, b *bystanders,
+) (float64, error) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	work.Go(func() { b.run(ctx, o.period) })
+	return o.measureCapacity(ctx, newCaller)
+}
+
 // connectCallers returns n callers. Those that a server refuses try again at their first request.
 func connectCallers(ctx context.Context, n int, newCaller callerFactory) []*caller {
 	callers := make([]*caller, n)
@@ -177,9 +192,9 @@ func connectCallers(ctx context.Context, n int, newCaller callerFactory) []*call
 
 // printPressure writes a Markdown table, and the first error of each row that has one.
 func printPressure(w io.Writer, all []pressureRow) {
-	fmt.Fprintln(w, "| case | servers | capacity/s | offered/s | goodput/s | unknown | others' errors "+
-		"| application p99 ms | site p99 ms | peak MiB |")
-	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
+	fmt.Fprintln(w, "| case | servers | capacity/s | offered/s | goodput/s | shared capacity/s | unknown "+
+		"| others' errors | application p99 ms | site p99 ms | peak MiB |")
+	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
 	cell := func(format string, value, base float64) string {
 		if base == 0 {
 			return fmt.Sprintf(format, value)
@@ -188,8 +203,13 @@ func printPressure(w io.Writer, all []pressureRow) {
 	}
 	for _, r := range all {
 		seen := r.Bystanders
-		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %d of %d | %d | %s | %s | %d of %d |\n", r.Case, r.Peer, r.Capacity,
-			cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), r.Unknown, r.Sent, seen.Errors,
+		shared := "0"
+		if r.SharedCapacity > 0 {
+			shared = fmt.Sprintf("%.0f (%.2f×)", r.SharedCapacity, r.Goodput/r.SharedCapacity)
+		}
+		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %s | %s | %d of %d |\n",
+			r.Case, r.Peer, r.Capacity, cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), shared,
+			r.Unknown, r.Sent, seen.Errors,
 			cell("%.1f", seen.ApplicationP99, r.Idle.ApplicationP99), cell("%.1f", seen.SiteP99, r.Idle.SiteP99),
 			r.PeakMemory>>20, r.MemoryMiB)
 	}
