@@ -32,7 +32,7 @@ type pressureOptions struct {
 type pressureRow struct {
 	Case           string         `json:"case"`
 	Peer           string         `json:"peer"`
-	Capacity       float64        `json:"capacity_per_s"`        // with 24 clients; 0 unless the case offers a multiple of it
+	Capacity       float64        `json:"capacity_per_s"`        // with 24 clients; 0 if the case needs none
 	SharedCapacity float64        `json:"shared_capacity_per_s"` // likewise, but beside the bystanders
 	Offered        float64        `json:"offered_per_s"`         // in the last period
 	Goodput        float64        `json:"goodput_per_s"`         // in the last period

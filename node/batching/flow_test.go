@@ -48,9 +48,9 @@ func TestFlowOf_LoginsDoNotShareGroupWithOtherRequests(t *testing.T) {
 func TestFlowOf_UnknownKeysShareNothingWithLogoutsOfProviders(t *testing.T) {
 	t.Parallel()
 	m := fsm.New(fsm.Options{})
-	stranger := &fsmpb.RevokeSession{KeyHash: make([]byte, 32)}
+	unknownKey := &fsmpb.RevokeSession{KeyHash: make([]byte, 32)}
 	provider := &fsmpb.RevokeIdentity{Caller: &fsmpb.Caller{System: true}}
-	flood := batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: stranger}}, m)
+	flood := batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: unknownKey}}, m)
 	logout := batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: provider}}, m)
 	if flood.Group == logout.Group || flood.IsCluster() {
 		t.Errorf("got the groups %q and %q", flood.Group, logout.Group)
