@@ -65,6 +65,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	}
 	checked, err := h.authenticate(c.Request(), p)
 	if err == nil {
+		httpx.MarkAuthenticated(c.Request())
 		err = authorize(&checked.CheckResult, p)
 	}
 	if err != nil {

@@ -62,7 +62,7 @@ type Limiter struct {
 	open     atomic.Int64 // changed under mu
 
 	longTurns, shortTurns *fairqueue.Semaphore
-	signingSlots          *fairqueue.Semaphore
+	signing               *signingQueue
 
 	mu      sync.Mutex
 	all     list.List // the *Conn values that are untrusted or wait for their client, longest idle first
@@ -84,7 +84,7 @@ func New(limits Limits) *Limiter {
 	}
 	return &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
-		longTurns: newTurns(longTurns), shortTurns: newTurns(shortTurns), signingSlots: newSigningSlots(),
+		longTurns: newTurns(longTurns), shortTurns: newTurns(shortTurns), signing: newSigningQueue(),
 	}
 }
 
@@ -141,6 +141,8 @@ type Conn struct {
 	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
 	slowAt    atomic.Int64 // likewise for the current use
 
+	markAgainAt atomic.Int64 // until when MarkAuthenticated has nothing to do, in the format of stalledAt
+
 	// Guarded by limiter.mu.
 	inAll, inSubnet *list.Element // nil while the connection is pinned, and after its removal
 	subnet          *list.List    // of inSubnet
@@ -160,6 +162,9 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
 	c.flow.Store(new(c.key.flow()))
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	if lim.limits.TLS {
+		lim.signing.countConnection(c.key)
+	}
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
 		time.Sleep(min(admitRetryDelay, time.Until(end)))
@@ -345,7 +350,9 @@ func (c *Conn) EndWait() {
 
 // Pin exempts the connection from eviction and from Limits.PerSubnet. The caller must limit pinned connections itself,
 // to fewer than Limits.Total. The connection shares its turns with the others of owner, instead of its subnet's.
+// Pin includes MarkAuthenticated.
 func (c *Conn) Pin(owner string) {
+	c.MarkAuthenticated()
 	c.flow.Store(new("owner " + owner))
 	c.pinned.Store(true)
 	c.established.Store(true)

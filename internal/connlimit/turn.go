@@ -27,22 +27,6 @@ func newTurns(perProcessor int) *fairqueue.Semaphore {
 	return fairqueue.NewSemaphore(perProcessor*runtime.GOMAXPROCS(0), "connections")
 }
 
-// newSigningSlots gives the signatures of a port's TLS handshakes half of the processors, and those of one subnet half
-// of these. docs/tls.md has the cost of a signature.
-func newSigningSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "TLS handshakes")
-}
-
-// AcquireSigningSlot waits for a slot in which to sign a TLS handshake. The caller must not block before it calls
-// release. It returns net.ErrClosed if the connection is closed meanwhile.
-func (c *Conn) AcquireSigningSlot() (release func(), err error) {
-	release, err = c.limiter.signingSlots.Acquire(c.ctx, *c.flow.Load())
-	if err != nil {
-		return nil, net.ErrClosed
-	}
-	return release, nil
-}
-
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
 func (c *Conn) awaitTurn(turns *fairqueue.Semaphore) error {

@@ -69,7 +69,12 @@ func NewFlowLimit(slots int, work string) *Semaphore {
 // Acquire returns session.CodeOverloaded at once if the wait is expected to be too long (Queue.Admits). It also does so
 // when ctx is done, or half of the time until its deadline has passed, so that the work has the other half.
 func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), err error) {
-	request, admitted := s.takeSlotOrEnqueue(ctx, flow)
+	return s.AcquireAsMember(ctx, flow, "")
+}
+
+// AcquireAsMember is Acquire for a flow whose members, such as subnets, take turns within its share.
+func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (release func(), err error) {
+	request, admitted := s.takeSlotOrEnqueue(ctx, flow, member)
 	if !admitted {
 		return nil, ErrOverloaded(s.work)
 	}
@@ -129,14 +134,16 @@ func (s *slot) release() {
 }
 
 // takeSlotOrEnqueue returns a nil request if the caller has a slot or is not admitted.
-func (s *Semaphore) takeSlotOrEnqueue(ctx context.Context, flow string) (_ *Item[string, slotRequest], admitted bool) {
+func (s *Semaphore) takeSlotOrEnqueue(
+	ctx context.Context, flow, member string,
+) (_ *Item[string, slotRequest], admitted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mayRunLocked(flow) { // then none of its requests is waiting
 		s.takeSlotLocked(flow)
 		return nil, true
 	}
-	path := []string{flow}
+	path := []string{flow, member}
 	if !s.waiting.Admits(ctx, path, slotCost) {
 		return nil, false
 	}
