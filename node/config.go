@@ -70,6 +70,9 @@ type Config struct {
 	// MemoryBytes is the memory that this node may use. The smallest node determines the cluster's budget. Default 0:
 	// this node does not limit the budget.
 	MemoryBytes int64
+	// DiskBytes is the disk space that this node may use. With MemoryBytes and without Store, it also limits the budget.
+	// Default 0: the size of the data directory's file system when the node starts.
+	DiskBytes int64
 
 	// Limits bounds queues and batches.
 	Limits Limits

@@ -15,7 +15,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node/admin"
 	"github.com/hydrastore/hydrastore/node/raftlog"
 	"github.com/hydrastore/hydrastore/node/storelog"
@@ -58,18 +57,6 @@ func (n *Node) openReplicatedLog() error {
 	n.raft = raftlog.New(n.config.raftLogConfig())
 	n.log = n.raft
 	return n.raft.Open(n.fsm, n.raftLogHooks())
-}
-
-// memory returns the memory limits of this node and of its external store.
-func (n *Node) memory() fsm.NodeMemory {
-	m := fsm.NodeMemory{Node: n.NodeID(), Bytes: n.config.MemoryBytes}
-	if n.config.Store == nil {
-		return m
-	}
-	if bytes := n.config.Store.CapacityBytes(); bytes != storelog.Unlimited {
-		m.StoreBytes = bytes
-	}
-	return m
 }
 
 // loadServerID reads a store-backed server's id from its data directory, or generates one. The id must survive restarts

@@ -131,7 +131,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
 	n.work.Go(func() { n.Services.RunRechecks(running) })
 	if n.config.MemoryBytes > 0 {
-		n.work.Go(func() { n.Services.ReportMemoryLimitLoop(running, n.memory) })
+		n.work.Go(func() { n.reportCapacityLoop(running) })
 	}
 	if len(n.config.Accounts) > 0 {
 		n.work.Go(func() { n.applyDeclaredAccountsLoop(running) })

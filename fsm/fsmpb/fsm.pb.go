@@ -2059,7 +2059,7 @@ type ReportMemory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bytes         int64                  `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Departed      string                 `protobuf:"bytes,2,opt,name=departed,proto3" json:"departed,omitempty"`                        // a node that has left the cluster, so that its report no longer counts
-	StoreBytes    int64                  `protobuf:"varint,3,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"` // the memory limit of the external store; 0 = none
+	StoreBytes    int64                  `protobuf:"varint,3,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"` // the space for the log and the snapshots, on a disk or in an external store; 0 = no limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -29,7 +29,7 @@ const (
 	departureDelay = time.Minute
 )
 
-// ReportMemoryLimitLoop keeps the cluster's memory budget within the memory of this node and its store, which measure
+// ReportMemoryLimitLoop keeps the cluster's memory budget within the limits of this node and its store, which measure
 // returns, until ctx is done. It writes to the log only if the budget or the node with the least memory changes.
 func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, measure func() fsm.NodeMemory) {
 	ticker := time.NewTicker(memoryPollInterval)
@@ -65,7 +65,7 @@ func (r *MemoryReporter) submit(ctx context.Context, self fsm.NodeMemory, depart
 		ReportMemory: &fsmpb.ReportMemory{Bytes: self.Bytes, StoreBytes: self.StoreBytes, Departed: departed},
 	}})
 	if err == nil && r.fsm.MinMemoryNode() == self {
-		r.logger.Info("the memory of this node determines the cluster's budget", slog.Int64("memory_bytes", self.Bytes),
+		r.logger.Info("this node determines the cluster's budget", slog.Int64("memory_bytes", self.Bytes),
 			slog.Int64("store_bytes", self.StoreBytes), slog.Int64("budget_bytes", self.BudgetBytes()))
 	}
 }

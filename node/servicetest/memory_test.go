@@ -59,6 +59,20 @@ func TestBudget_FollowsTheStore(t *testing.T) {
 	}
 }
 
+func TestBudget_FollowsTheDisk(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ diskMiB, budgetMiB int64 }{{400, 25}, {2048, 192}, {8192, 672}} {
+		t.Run(fmt.Sprint(c.diskMiB), func(t *testing.T) {
+			t.Parallel()
+			s := raft(1)(t, func(config *node.Config) { config.MemoryBytes, config.DiskBytes = 1<<30, c.diskMiB<<20 })
+			testutil.Eventually(t, fmt.Sprintf("a budget of %d MiB", c.budgetMiB), func() bool {
+				status, err := s.services[0].ClusterStatus(t.Context(), byOperator)
+				return err == nil && status.MemoryBudgetBytes == c.budgetMiB<<20
+			})
+		})
+	}
+}
+
 func (e *env) applicationKey(a session.Application) session.Key {
 	e.Helper()
 	made, err := e.s.CreateApplication(e.Context(), byOperator, a)

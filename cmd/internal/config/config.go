@@ -46,7 +46,10 @@ func (c Config) ConfiguredPolicies() []session.Policy {
 	return slices.DeleteFunc(slices.Clone(c.Policies), implied)
 }
 
-const maxMemory int64 = 1 << 46
+const (
+	maxMemory int64 = 1 << 46
+	maxDisk   int64 = 1 << 50
+)
 
 // MemoryLimit returns the bytes of memory that the node may use: limits.memory, or else the smaller of the cgroup limit
 // and the physical memory. It assumes 1 GiB where the operating system reports neither.

@@ -292,6 +292,10 @@ func (l *loader) limitSettings() []Setting {
 			value: parserAllowingZero(sizeRangeParser(256<<20, maxMemory)).bindTo(&c.MemoryBytes),
 			Help: "Memory that this node may use, such as `2GiB`. 0: the cgroup limit, or else the physical memory. The " +
 				"cluster's budget for data follows from the smallest node's memory."},
+		{Key: "limits.disk", Default: "0",
+			value: parserAllowingZero(sizeRangeParser(256<<20, maxDisk)).bindTo(&c.DiskBytes),
+			Help: "Disk space that this node may use, such as `20GiB`. 0: the size of the data directory's file system. The " +
+				"cluster's budget for data is at most an eighth of the smallest disk. No effect with an external store."},
 	}
 }
 

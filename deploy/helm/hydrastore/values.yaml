@@ -13,7 +13,7 @@ image:
 replicas: 3
 
 # Memory request and limit of each node. The cluster's data budget and the applications' quotas derive from it:
-# 1Gi leaves 192 MiB for applications, 4Gi leaves 960 MiB.
+# 1Gi leaves 630 MiB for applications, 4Gi leaves 3,150 MiB. persistence.size must be large enough for that.
 memory: 1Gi
 # CPU request of each node. There is no limit, because throttling delays Raft heartbeats.
 cpu: 250m
@@ -22,6 +22,7 @@ persistence:
   # false uses emptyDir: a replaced pod copies the data from the others, and losing a majority of the pods at once
   # loses the cluster.
   enabled: true
+  # The data budget is at most an eighth of this. Provide eight times `memory`.
   size: 8Gi
   # Default: the cluster's default class.
   storageClass: ""

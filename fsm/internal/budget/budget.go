@@ -37,9 +37,9 @@ const (
 	minUsersBytes = 32 << 20
 	maxUsersPart  = 4
 
-	// storePart of an external store's memory is for the budget. The store holds up to three snapshots, a reserve for the
-	// next one and the log, and Redis allocates up to a quarter more than each record needs. A snapshot also has the
-	// tables that are not accounted, which add up to a third.
+	// storePart of a disk or of an external store's memory is for the budget. Either holds up to three snapshots, a
+	// reserve for the next one and the log. A log's file has free pages, and Redis allocates up to a quarter more than each
+	// record needs. A snapshot also has the tables that are not accounted, which add up to a third.
 	storePart = 8
 	// bytesPerRecord of the budget allow one record in a table that is not accounted. A node with 1 GiB gets a million.
 	bytesPerRecord = 704
@@ -51,7 +51,7 @@ const (
 type NodeMemory struct {
 	Node       string
 	Bytes      int64
-	StoreBytes int64 // the memory limit of the node's external store; 0 = none
+	StoreBytes int64 // the space for the log and the snapshots, on a disk or in an external store; 0 = no limit
 }
 
 // BudgetBytes returns how many bytes of state the node and its store can hold, or 0 if the node has not reported its
@@ -83,7 +83,7 @@ func (n NodeMemory) validate() *session.Error {
 // Advice tells an operator how to raise the budget.
 func (n NodeMemory) Advice() string {
 	if withoutStore := (NodeMemory{Bytes: n.Bytes}); n.BudgetBytes() < withoutStore.BudgetBytes() {
-		return "give the external store more memory (maxmemory)"
+		return "give the smallest node a larger disk (limits.disk), or an external store more memory (maxmemory)"
 	}
 	return "give the smallest node more memory (limits.memory)"
 }

@@ -1,0 +1,48 @@
+package node
+
+import (
+	"context"
+
+	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/node/storelog"
+)
+
+// diskOverheadBytes is the disk space that a node needs however small its state is: a log of 64 MiB, the older entries
+// and free pages in its file, and the reserve that follows from such a log.
+const diskOverheadBytes = 512 << 20
+
+// reportCapacityLoop keeps the cluster's budget within this node's memory, and within its disk or its external store.
+// The disk is measured only once. On some file systems the size follows the free space of a pool, and a budget that
+// shrinks can evict sessions.
+func (n *Node) reportCapacityLoop(ctx context.Context) {
+	storeBytes := n.externalStoreBytes
+	if n.config.Store == nil {
+		onDisk := n.usableDiskBytes()
+		storeBytes = func() int64 { return onDisk }
+	}
+	n.Services.ReportMemoryLimitLoop(ctx, func() fsm.NodeMemory {
+		return fsm.NodeMemory{Node: n.NodeID(), Bytes: n.config.MemoryBytes, StoreBytes: storeBytes()}
+	})
+}
+
+// externalStoreBytes returns the memory limit of the external store, or 0 if it has none.
+func (n *Node) externalStoreBytes() int64 {
+	if bytes := n.config.Store.CapacityBytes(); bytes != storelog.Unlimited {
+		return bytes
+	}
+	return 0
+}
+
+// usableDiskBytes returns the disk space for the files that grow with the state, or 0 if it is unknown.
+func (n *Node) usableDiskBytes() int64 {
+	size := n.config.DiskBytes
+	if size == 0 {
+		measured, _ := cluster.CapacityBytes(n.config.Cluster.Dir)
+		size = int64(min(measured, maxDiskBytes))
+	}
+	return size - min(diskOverheadBytes, size/2)
+}
+
+// maxDiskBytes caps a measured size. Network file systems report up to 8 EiB, which would overflow.
+const maxDiskBytes = 1 << 60
