@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -132,8 +133,11 @@ func TestThrottle_RefundsCorrectPasswordAfterRequestHasEnded(t *testing.T) {
 // Otherwise a client could make the node search the directory without limit, by disconnecting before the bind.
 func TestThrottle_CountsCheckThatClientAborts(t *testing.T) {
 	t.Parallel()
-	logIn := cancelAllAttempts(t, context.Canceled)
-	if err := logIn(); session.CodeOf(err) != session.CodeThrottled {
-		t.Errorf("got %v, want throttled", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		logIn := cancelAllAttempts(t, context.Canceled)
+		synctest.Wait() // for any refund, which would run in the background
+		if err := logIn(); session.CodeOf(err) != session.CodeThrottled {
+			t.Errorf("got %v, want throttled", err)
+		}
+	})
 }
