@@ -53,7 +53,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 		return Flow{Group: groupUnknownKeys}
 	case isRevocation(c):
 		return Flow{Group: groupRevocations, Owner: owner}
-	case caller.GetSystem() || isMaintenance(c):
+	case caller.GetSystem() || isMaintenance(c) || isChunkOfImport(c, m):
 		return Flow{Group: groupCluster}
 	case owner.IsApplication:
 		return ApplicationFlow(owner.Name)
@@ -127,6 +127,13 @@ func OnlyDeletes(t *fsmpb.Transaction) bool {
 
 // IsDeletion reports whether a Redis command, in lower case, counts as a revocation.
 func IsDeletion(command string) bool { return command == "del" || command == "unlink" }
+
+// isChunkOfImport reports whether a command is a part of a large record that a restore or a migration sends. A limit for
+// clients must not reject it, because the cluster has already dropped its data.
+func isChunkOfImport(c *fsmpb.Command, m *fsm.Machine) bool {
+	chunk := c.GetChunk()
+	return chunk != nil && len(chunk.Owner) == 0 && m.MigrationStatus().Phase == fsm.PhaseRestoring
+}
 
 // isMaintenance reports whether a node submits the command by itself, regularly.
 func isMaintenance(c *fsmpb.Command) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -87,6 +88,11 @@ func sealedBackup(t *testing.T) (session.Key, []byte) {
 		issued, err = s.Login(t.Context(), byOperator, login)
 		return err == nil
 	})
+	return issued.Key, takeBackup(t, s)
+}
+
+func takeBackup(t *testing.T, s nodetest.Service) []byte {
+	t.Helper()
 	saved, err := s.Backup(t.Context(), byOperator)
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +102,7 @@ func sealedBackup(t *testing.T) (session.Key, []byte) {
 	if err := saved.WriteBackup(&file); err != nil {
 		t.Fatal(err)
 	}
-	return issued.Key, file.Bytes()
+	return file.Bytes()
 }
 
 func restore(t *testing.T, s nodetest.Service, file []byte) error {
@@ -105,4 +111,23 @@ func restore(t *testing.T, s nodetest.Service, file []byte) error {
 		Sessions: session.KeepSessions,
 	})
 	return err
+}
+
+// A value can grow, by small writes, beyond the size that the store allows for one write.
+func TestRestore_ImportsValueAboveTheStoresWriteLimit(t *testing.T) {
+	t.Parallel()
+	const parts, partBytes = 30, 100_000
+	clock := newClock()
+	store := memory.New(clock.Wall)
+	store.SetLimit(64 << 20)
+	e := newEnv(t, overMemory(t, clock, store, func(c *node.Config) { c.MemoryBytes = 1 << 30 }))
+	key := e.applicationKey(session.Application{Name: "shop"})
+	for range parts {
+		_, err := nodetest.Exec(e.s, key, "append", "log", strings.Repeat("x", partBytes))
+		e.ok("append", err)
+	}
+	e.ok("restore", restore(t, e.s, takeBackup(t, e.s)))
+	if length, err := nodetest.Exec(e.s, key, "strlen", "log"); err != nil || length.Int != parts*partBytes {
+		t.Errorf("got %d bytes, %v; want %d", length.Int, err, parts*partBytes)
+	}
 }

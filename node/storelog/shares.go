@@ -20,10 +20,11 @@ const (
 )
 
 // checkStagedSize rejects the chunks of a command that is too large for the store. Snapshots contain the chunks that
-// the servers have staged, and the memory budget does not count them.
+// the servers have staged, and the memory budget does not count them. An import is exempt: its value may have grown
+// by many small writes, and no other command is staged meanwhile.
 func (l *Log) checkStagedSize(c *fsmpb.Command) error {
 	h, total := l.known.Load(), int64(c.GetChunk().GetTotal())
-	if h == nil || total == 0 {
+	if h == nil || total == 0 || batching.FlowOf(c, l.machine).IsCluster() {
 		return nil
 	}
 	if limit := l.store.CapacityBytes() / int64(stagedPart*max(1, len(h.Servers))); total > limit {
