@@ -113,7 +113,7 @@ func (c *Client) revalidate(
 	ctx context.Context, service Service, s contract.ProviderSession, tokens sessionTokens,
 ) error {
 	config := c.provider.config
-	metadata, err := c.prepareRefresh(tokens)
+	metadata, err := c.prepareRefresh(s.User, tokens)
 	if err != nil {
 		return record(ctx, service, c.unknownOutcome(s, tokens, err))
 	}
@@ -127,9 +127,9 @@ func (c *Client) revalidate(
 	}
 	current, err := c.refresh(ctx, metadata, &tokens)
 	if errors.Is(err, errNoResponse) {
-		c.refreshes.open(config.Now(), config.retryDelay())
+		c.refreshes.recordFailure(s.User, config.Now(), config.retryDelay())
 	} else {
-		c.refreshes.close()
+		c.refreshes.recordResponse(s.User)
 	}
 	return record(ctx, service, c.outcome(s, tokens, current, err))
 }
@@ -144,14 +144,14 @@ func record(ctx context.Context, service Service, r contract.Revalidation) (err 
 }
 
 // prepareRefresh returns the provider's metadata, or why no refresh can be sent now.
-func (c *Client) prepareRefresh(tokens sessionTokens) (*oidc.Provider, error) {
+func (c *Client) prepareRefresh(user string, tokens sessionTokens) (*oidc.Provider, error) {
 	const trialsPerOutage = 16 // at least; a session needs one in the first half of Config.MaxOutage
 	config := c.provider.config
 	if tokens.RefreshToken == "" {
 		return nil, errors.New("the provider issued no refresh token, or it was lost")
 	}
 	metadata, err := c.provider.cachedMetadata()
-	if err == nil && !c.refreshes.allow(config.Now(), config.MaxOutage/trialsPerOutage) {
+	if err == nil && !c.refreshes.allow(user, config.Now(), config.MaxOutage/trialsPerOutage) {
 		err = errors.New("refreshes are paused, because the last ones got no response")
 	}
 	return metadata, err

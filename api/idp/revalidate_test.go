@@ -3,6 +3,7 @@ package idp_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"testing"
 	"time"
@@ -285,6 +286,45 @@ func TestRevalidation_PausesWhileResponsesAreLost(t *testing.T) {
 	if got := f.provider.Refreshes() - first; got < sessions {
 		t.Errorf("got %d refreshes after the first batch, want one for each session", got)
 	}
+}
+
+// logInAs logs in a user of the given name. The provider then reports that user in all responses.
+func (f *fixture) logInAs(name string) {
+	f.setClaim("sub", name)
+	f.setClaim("preferred_username", name)
+	f.browser().logIn()
+}
+
+func TestRevalidation_PausesForAllWhenSeveralUsersFail(t *testing.T) {
+	t.Parallel()
+	const users, batch = 50, 32
+	f := newFixture(t)
+	for i := range users {
+		f.logInAs(fmt.Sprint("user", i))
+	}
+	f.dropResponses(true)
+	f.revalidateLater(interval)
+	first := f.provider.Refreshes()
+	f.revalidateLater(2 * interval)
+	if later := f.provider.Refreshes() - first; first > batch || later == 0 || later > 2 {
+		t.Errorf("got %d refreshes and then %d, want one batch and then a trial for each circuit", first, later)
+	}
+}
+
+func TestRevalidation_FailuresOfOneUserDoNotPauseOthers(t *testing.T) {
+	t.Parallel()
+	const sessionsOfFirst = 40
+	f := newFixture(t)
+	for range sessionsOfFirst {
+		f.logInAs("first")
+	}
+	f.revalidateAfter(interval / 2)
+	f.logInAs("second")
+	f.dropResponses(true)
+	f.revalidateAfter(interval * 3 / 4)
+	f.dropResponses(false)
+	f.revalidateAfter(interval / 2) // the nodes' own clocks stand still, so no trial is due
+	f.wantUnconfirmed(sessionsOfFirst)
 }
 
 func TestRevalidation_KeepsClaimsOfAbsentIDToken(t *testing.T) {
