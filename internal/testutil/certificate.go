@@ -32,6 +32,14 @@ func NewCA() *CA {
 	}, nil)
 }
 
+// NewIntermediate returns a CA whose certificate this CA has issued.
+func (ca *CA) NewIntermediate(name string) *CA {
+	return sign(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, NotAfter: ca.cert.NotAfter,
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}, ca)
+}
+
 // Pool returns a pool that trusts only this CA.
 func (ca *CA) Pool() *x509.CertPool {
 	pool := x509.NewCertPool()

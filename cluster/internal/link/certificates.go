@@ -14,6 +14,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/tlslimit"
 )
 
@@ -36,20 +37,22 @@ func openTLSProvider(cfg Config) (tlsProvider, error) {
 	return newSelfSignedTLS()
 }
 
-// tlsHandshake runs the TLS handshake and verifies the peer.
-func (l *Link) tlsHandshake(ctx context.Context, conn net.Conn, isDialer bool) (*tls.Conn, error) {
+// tlsHandshake runs the TLS handshake of either side, and verifies the peer.
+func (l *Link) tlsHandshake(ctx context.Context, conn *tls.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.HandshakeTimeout)
 	defer cancel()
-	// Each read takes a turn until the peer has authenticated, and Raft's messages must take none.
-	secured := tlslimit.Server(conn, l.certs.tlsConfig(), nil)
-	if isDialer {
-		secured = tls.Client(conn, l.certs.tlsConfig())
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return l.certs.explainError(err)
 	}
-	if err := secured.HandshakeContext(ctx); err != nil {
-		return nil, l.certs.explainError(err)
-	}
-	return secured, l.certs.verifyPeer(secured.ConnectionState())
+	return l.certs.verifyPeer(conn.ConnectionState())
 }
+
+// signingScheduler is the tlslimit.Scheduler of an accepted connection. It gives input no turns: each read already takes
+// one until the peer has authenticated, and Raft's messages must take none.
+type signingScheduler struct{ *connlimit.Conn }
+
+// AwaitInputTurn implements tlslimit.Scheduler.
+func (signingScheduler) AwaitInputTurn() error { return nil }
 
 // selfSignedName marks the certificate of a node that authenticates with the gossip key. It is not trusted; it only
 // lets a node with operator certificates report the mismatch.

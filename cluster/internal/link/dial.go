@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -68,8 +69,8 @@ func (l *Link) tryConnect(
 func (l *Link) clientHandshake(
 	ctx context.Context, counted *byteCountingConn, to Peer, p ConnPurpose,
 ) (authenticatedConn, error) {
-	conn, err := l.tlsHandshake(ctx, counted, true)
-	if err != nil {
+	conn := tls.Client(counted, l.certs.tlsConfig())
+	if err := l.tlsHandshake(ctx, conn); err != nil {
 		return authenticatedConn{}, err
 	}
 	g, err := l.newHandshake(conn)

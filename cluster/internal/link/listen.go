@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/socket"
+	"github.com/hydrastore/hydrastore/internal/tlslimit"
 )
 
 // acceptBackoff is the delay after a failed accept, for example when out of file descriptors.
@@ -94,7 +96,8 @@ func (l *Link) startInboundHandshake(raw net.Conn) {
 
 // serveConn runs the handshake and then serves the connection according to its purpose.
 func (l *Link) serveConn(limited *connlimit.Conn, counted *byteCountingConn) {
-	conn, from, purpose, err := l.serverHandshake(counted)
+	conn := tlslimit.Server(counted, l.certs.tlsConfig(), signingScheduler{limited})
+	from, purpose, err := l.serverHandshake(conn)
 	if err != nil {
 		counted.Close() // err takes precedence
 		l.counters.handshakesRejected.Add(1)
@@ -102,6 +105,7 @@ func (l *Link) serveConn(limited *connlimit.Conn, counted *byteCountingConn) {
 		return
 	}
 	limited.SetInUse(true)
+	limited.MarkAuthenticated()
 	if purpose != PurposeRaft {
 		l.serveCalls(newServerConn(l, newFramedConn(conn, counted), from, purpose))
 		return
@@ -113,17 +117,16 @@ func (l *Link) serveConn(limited *connlimit.Conn, counted *byteCountingConn) {
 }
 
 // serverHandshake runs TLS and the acceptor's side of the handshake.
-func (l *Link) serverHandshake(counted *byteCountingConn) (net.Conn, Identity, ConnPurpose, error) {
-	conn, err := l.tlsHandshake(l.ctx, counted, false)
-	if err != nil {
-		return nil, Identity{}, 0, err
+func (l *Link) serverHandshake(conn *tls.Conn) (Identity, ConnPurpose, error) {
+	if err := l.tlsHandshake(l.ctx, conn); err != nil {
+		return Identity{}, 0, err
 	}
 	g, err := l.newHandshake(conn)
 	if err != nil {
-		return nil, Identity{}, 0, err
+		return Identity{}, 0, err
 	}
 	from, purpose, err := g.runAsAcceptor()
-	return conn, from, purpose, l.certs.explainError(err)
+	return from, purpose, l.certs.explainError(err)
 }
 
 // serveCalls registers s so that Close can find it, and runs it until its connection closes.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/internal/tlslimit"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
@@ -51,25 +52,56 @@ func (c *certFileTLSProvider) load() (*tls.Config, error) {
 		return nil, fmt.Errorf("peer certificate %s must name %s: %w", c.files.Cert, c.san, err)
 	}
 	return &tls.Config{
-		MinVersion:                  tls.VersionTLS13,
-		CurvePreferences:            tlslimit.KeyExchanges(),
-		Certificates:                []tls.Certificate{cert},
+		MinVersion:       tls.VersionTLS13,
+		CurvePreferences: tlslimit.KeyExchanges(),
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return tlslimit.LimitSigning(&cert, hello), nil
+		},
+		GetClientCertificate:        func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
 		RootCAs:                     pool,
-		ClientCAs:                   pool,
-		ClientAuth:                  tls.RequireAndVerifyClientCert,
+		ClientAuth:                  tls.RequireAnyClientCert,
 		ServerName:                  c.san,
-		VerifyConnection:            c.verifySAN,
+		VerifyConnection:            func(s tls.ConnectionState) error { return c.verifyConnection(s, pool) },
 		SessionTicketsDisabled:      true, // a resumed session would outlive a change of the CA
 		DynamicRecordSizingDisabled: true, // small records cost a system call each
 	}, nil
 }
 
-// verifySAN checks the cluster name in the peer's certificate, on both sides. The chain is already verified.
-func (c *certFileTLSProvider) verifySAN(s tls.ConnectionState) error {
+// verifyConnection checks the peer's certificate and the cluster name in it, on both sides. crypto/tls has verified the
+// chain of an acceptor, but not that of a dialer.
+func (c *certFileTLSProvider) verifyConnection(s tls.ConnectionState, roots *x509.CertPool) error {
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("the peer presented no certificate")
 	}
+	if len(s.VerifiedChains) == 0 {
+		if err := verifyDialerChain(s.PeerCertificates, roots); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+		}
+	}
 	return s.PeerCertificates[0].VerifyHostname(c.san)
+}
+
+// maxChainLength allows a node's certificate, two intermediates, the root and one cross-signed certificate.
+const maxChainLength = 5
+
+// verifyDialerChain verifies a chain from its end, so that it checks signatures only with keys that roots has certified.
+// crypto/tls would start at the leaf, and compute with keys that any client can choose. Each certificate must precede
+// its issuer. Those that lead to no root are ignored.
+func verifyDialerChain(chain []*x509.Certificate, roots *x509.CertPool) error {
+	if len(chain) > maxChainLength {
+		return fmt.Errorf("the chain has %d certificates, at most %d are allowed", len(chain), maxChainLength)
+	}
+	options := x509.VerifyOptions{
+		Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	}
+	for _, intermediate := range slices.Backward(chain[1:]) {
+		if _, err := intermediate.Verify(options); err == nil {
+			options.Intermediates.AddCert(intermediate)
+		}
+	}
+	options.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	_, err := chain[0].Verify(options)
+	return err
 }
 
 // alertOp is the net.OpError.Op that crypto/tls uses for an alert from the peer.

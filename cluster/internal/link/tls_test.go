@@ -62,6 +62,45 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+func TestTLS_VerifiesDialersChainFromItsEnd(t *testing.T) {
+	t.Parallel()
+	root, foreignRoot := testutil.NewCA(), testutil.NewCA()
+	upper := root.NewIntermediate("upper")
+	lower, foreign := upper.NewIntermediate("lower"), foreignRoot.NewIntermediate("lower")
+	for _, tc := range []struct {
+		name   string
+		issuer *testutil.CA
+		chain  []*testutil.CA // follows the node's certificate
+		ok     bool
+	}{
+		{"two intermediates", lower, []*testutil.CA{lower, upper}, true},
+		{"with the root and an unrelated one", lower, []*testutil.CA{lower, upper, root, foreignRoot}, true},
+		{"too long", lower, []*testutil.CA{lower, upper, root, root, root}, false},
+		{"issuer before its subject", lower, []*testutil.CA{upper, lower}, false},
+		{"an intermediate is missing", lower, []*testutil.CA{lower}, false},
+		{"another root", foreign, []*testutil.CA{foreign, foreignRoot}, false},
+		{"another issuer before a valid chain", foreign, []*testutil.CA{foreign, lower, upper}, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			files := issue(t, tc.issuer, t.TempDir(), "node.blue", root)
+			chain, err := os.ReadFile(files.Cert)
+			for _, ca := range tc.chain {
+				chain = append(chain, ca.PEM()...)
+			}
+			if err := errors.Join(err, os.WriteFile(files.Cert, chain, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			p := openPair(t,
+				link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: issue(t, root, t.TempDir(), "node.blue", root)},
+				link.Config{Identity: as("a", "c1"), ClusterName: "blue", TLS: files})
+			if err := p.call(t, link.PurposeRPC); (err == nil) != tc.ok || (err != nil && !errors.Is(err, link.ErrRejected)) {
+				t.Errorf("got %v, want success: %v", err, tc.ok)
+			}
+		})
+	}
+}
+
 // Each side checks the SAN itself and does not rely on the other's server name.
 func TestTLS_WrongSANReportedOnBothSides(t *testing.T) {
 	t.Parallel()

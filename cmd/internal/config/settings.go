@@ -180,7 +180,8 @@ func (l *loader) clusterSettings() []Setting {
 			Help: "PEM certificates of the CAs that sign the peer certificates. With the three `peer.tls` files, nodes " +
 				"authenticate by certificate; without them, by the gossip key. Peer traffic is always encrypted."},
 		{Key: "peer.tls.cert_file", value: stringParser().bindTo(&l.peerTLS.Cert),
-			Help: "PEM certificate of this node. One SAN must be `node.` followed by `cluster.name`."},
+			Help: "PEM certificate of this node, followed by up to four issuers in ascending order. One SAN must be `node.` " +
+				"followed by `cluster.name`."},
 		{Key: "peer.tls.key_file", SecretFile: true, value: stringParser().bindTo(&l.peerTLS.Key),
 			Help: "PEM private key of the peer certificate."},
 		{Key: "gossip.listen", Default: c.GossipListen, value: listen.bindTo(&c.GossipListen),
