@@ -22,8 +22,8 @@ type SpeculativeTx interface {
 	// EarliestTime returns the lowest time, in Unix microseconds, that follows those of all committed scripts.
 	EarliestTime() int64
 	// End finishes recording the transaction and stores the digest of its replies in it. It returns the bytes that the
-	// transaction has read and allocated.
-	End() (bytes int)
+	// transaction has read and allocated, and the work of its commands.
+	End() (bytes int, work keyspace.Work)
 }
 
 // speculativeTx implements SpeculativeTx, which is an interface for the reason that stateOf gives.
@@ -70,4 +70,4 @@ func (t *speculativeTx) EarliestTime() int64 {
 }
 
 // End implements SpeculativeTx.
-func (t *speculativeTx) End() (bytes int) { return t.script.End() }
+func (t *speculativeTx) End() (bytes int, work keyspace.Work) { return t.script.End() }

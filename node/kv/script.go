@@ -36,6 +36,7 @@ type scriptExecution struct {
 	clock   *scriptClock
 	micros  int64            // the reply to TIME, constant within a transaction as in Redis; 0 = not chosen yet
 	replies []keyspace.Reply // valid once the transaction has committed
+	work    keyspace.Work    // of its commands, without the Lua code
 	err     error            // rejects the whole transaction
 }
 
@@ -59,7 +60,9 @@ func (r *scriptExecution) executeSpeculatively(ctx context.Context, t contract.T
 			r.err = keyspace.Error(keyspace.CodeTooLarge + " the replies of the transaction exceed 32 MiB")
 		}
 	}
-	r.bytes += r.draft.End() + replyBytes
+	bytes, work := r.draft.End()
+	r.bytes += bytes + replyBytes
+	r.work = work
 	return tx
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,9 +18,21 @@ import (
 // application gets two of the slots.
 const maxRunningScripts = 3
 
-// maxDraftTime limits how long further scripts are added to one uncommitted batch (fsm.SpeculativeTx), so that the
-// batch commits before its key reservation expires.
-const maxDraftTime = 20 * time.Millisecond
+// The limits on how long further scripts are added to one uncommitted batch (fsm.SpeculativeTx).
+const (
+	// maxDraftTime is short, because a conflict wastes the batch.
+	maxDraftTime = 20 * time.Millisecond
+	// maxReservedDraftTime applies while the keys are reserved. Passing them to the next node takes a commit and a read
+	// index, during which no script of these keys runs. The turns of seven nodes must fit into one reservation.
+	maxReservedDraftTime = 100 * time.Millisecond
+)
+
+func draftTimeFor(ticket uint64) time.Duration {
+	if ticket != 0 {
+		return maxReservedDraftTime
+	}
+	return maxDraftTime
+}
 
 // scriptCallCost is the cost of a call in a script queue. All calls count alike, so the value is arbitrary.
 const scriptCallCost = time.Millisecond
@@ -175,7 +188,7 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 		return failedOutcomes(err, 1), ticket
 	}
 	defer release()
-	batch, bytes := k.executeScriptsSpeculatively(jobs, nowMS)
+	batch, bytes := k.executeScriptsSpeculatively(jobs, nowMS, draftTimeFor(ticket))
 	if len(batch) == 0 {
 		return nil, ticket
 	}
@@ -201,12 +214,14 @@ func (s *Service) isTooLateToStart(ctx context.Context) bool {
 }
 
 // executeScriptsSpeculatively runs the jobs' scripts on one draft and returns the transactions to commit and their
-// size. It stops at the first job that fails, because that job's partial writes remain in the draft.
+// size. It stops at the first job that fails, because that job's partial writes remain in the draft. It also stops
+// after draftTime, and when one log command could not take another transaction.
 func (k *authenticatedApp) executeScriptsSpeculatively(
-	jobs []*scriptJob, nowMS int64,
+	jobs []*scriptJob, nowMS int64, draftTime time.Duration,
 ) (batch []*fsmpb.Transaction, bytes int) {
 	draft := k.service.fsm.NewSpeculativeTx(k.fsmKeyspaceAccess(nowMS))
 	start := time.Now()
+	var work keyspace.Work
 	for _, job := range jobs {
 		if k.service.isTooLateToStart(job.ctx) {
 			job.draft = scriptExecution{err: errTooManyScripts()}
@@ -217,8 +232,10 @@ func (k *authenticatedApp) executeScriptsSpeculatively(
 		if job.draft.err != nil {
 			break
 		}
-		batch, bytes = append(batch, tx), bytes+job.draft.bytes
-		if bytes > maxBatchBytes || time.Since(start) > maxDraftTime {
+		batch = append(batch, tx)
+		bytes += job.draft.bytes
+		work += job.draft.work
+		if bytes > maxBatchBytes || work > fsm.MaxPipelineWork || time.Since(start) > draftTime {
 			break
 		}
 	}

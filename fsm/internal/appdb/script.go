@@ -49,10 +49,11 @@ func (s *Script) Record(op *fsmpb.Operation, reply keyspace.Reply) {
 	hashReplies(s.replies, nil, reply)
 }
 
-// End finishes the transaction and stores the digest of its replies in it. It returns the bytes that it has processed.
-func (s *Script) End() (bytes int) {
+// End finishes the transaction and stores the digest of its replies in it. It returns the bytes that it has processed,
+// and the work of its commands.
+func (s *Script) End() (bytes int, work keyspace.Work) {
 	s.o.tx.Digest = s.replies.Sum(nil)
-	return s.o.memoryBytes
+	return s.o.memoryBytes, s.o.work
 }
 
 func digestReplies(replies []keyspace.Reply) []byte {
