@@ -60,12 +60,12 @@ func (l *Log) deliverBatch(b *batching.Batch) {
 		case !b.HasWaiters():
 			return
 		}
-		l.sleep(l.ctx, pause)
+		sleep(l.ctx, pause)
 	}
 }
 
 // sleep returns after d or when ctx is done.
-func (l *Log) sleep(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
@@ -81,6 +81,8 @@ func (l *Log) sleep(ctx context.Context, d time.Duration) {
 func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+	l.priority.begin(l.ctx)
+	defer l.priority.end(l.ctx)
 	var commands batching.Commands
 	if b != nil {
 		if commands = b.QueuedCommands(); len(commands) == 0 {
@@ -110,6 +112,7 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		next.refreshServerRegistration(l.self, l.clock.nowMS())
 		err := l.putHead(l.ctx, next, h.version, Record{Name: entryRecordName(w.id)})
 		if err == nil {
+			l.priority.end(l.ctx) // the others need not wait for apply
 			l.applyUpToOwnWrite(w, next)
 			return nil
 		}
@@ -121,6 +124,9 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		}
 		if errors.Is(err, ErrChanged) {
 			l.metrics.conflicts.Inc()
+		}
+		if !uncertain && len(commands) > 0 { // a tick is not retried
+			l.priority.lost(l.ctx)
 		}
 		now, err := l.resolveHeadCAS(w, h.Number+1, uncertain)
 		switch {
@@ -136,7 +142,7 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 			if err := l.rewriteLostEntryRecord(w); err != nil && !uncertain {
 				return err
 			}
-			l.sleep(l.ctx, retryMin) // repeat the same compare-and-set: at most one attempt can succeed
+			sleep(l.ctx, retryMin) // repeat the same compare-and-set: at most one attempt can succeed
 			continue
 		}
 		uncertain = false // the head has changed, so an earlier compare-and-set can no longer succeed
@@ -247,7 +253,7 @@ func (l *Log) resolveHeadCAS(w *pendingWrite, number uint64, uncertain bool) (he
 		case needsRepair(err), l.ctx.Err() != nil:
 			return headCASResult{}, errOutcomeLost
 		}
-		l.sleep(l.ctx, pause)
+		sleep(l.ctx, pause)
 	}
 }
 
@@ -271,7 +277,7 @@ func (l *Log) applyUpToOwnWrite(w *pendingWrite, h *logHead) {
 		if err := l.catchUp(l.ctx, h); err == nil || needsRepair(err) {
 			break
 		}
-		l.sleep(l.ctx, pause)
+		sleep(l.ctx, pause)
 	}
 	if !w.resolved.Load() { // a snapshot skipped the entry, the log is broken, or this server is stopping
 		w.commands.Fail(contract.ErrOutcomeUnknown())
@@ -285,6 +291,8 @@ func (l *Log) updateHead(
 ) (changed bool, err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+	l.priority.begin(ctx)
+	defer l.priority.end(l.ctx)
 	for rejected := ""; ; {
 		h, err := l.readHead(ctx)
 		if err != nil {
@@ -308,5 +316,6 @@ func (l *Log) updateHead(
 			return false, err
 		}
 		rejected = h.version
+		l.priority.lost(ctx)
 	}
 }

@@ -72,7 +72,7 @@ func (l *Log) trimIfDue(ctx context.Context) error {
 	if !l.isTrimDue(h) {
 		return nil
 	}
-	l.sleep(ctx, trimDelayPolls*l.config.Poll)
+	sleep(ctx, trimDelayPolls*l.config.Poll)
 	var old snapshotRef
 	trimmed, err := l.updateHead(ctx, func(next *logHead) bool {
 		old, next.Previous = next.Previous, next.Snapshot

@@ -70,7 +70,7 @@ func (l *Log) compactIfDue() {
 		l.snapshots.fullRetryAt.Store(int64(l.config.Monotonic() + pause))
 		if err != nil && l.ctx.Err() == nil {
 			l.logger.Warn("failed to write a snapshot, so the log in the store keeps growing; retrying", slog.Any("error", err))
-			l.sleep(l.ctx, pause)
+			sleep(l.ctx, pause)
 		}
 	})
 }

@@ -90,7 +90,7 @@ func (l *Log) reencryptIfDue() {
 		defer l.reencrypting.Store(false)
 		if err := l.reencryptOldKeyRecords(l.ctx, h.KeyChange); err != nil && l.ctx.Err() == nil {
 			l.logger.Warn("re-encryption failed and will be retried: keep the previous keys", "error", err)
-			l.sleep(l.ctx, reencryptRetry)
+			sleep(l.ctx, reencryptRetry)
 		}
 	})
 }
@@ -118,10 +118,10 @@ func (l *Log) reencryptOldKeyRecords(ctx context.Context, keyChange uint64) erro
 	return err
 }
 
-// reencryptRecord rewrites a log entry or snapshot part with the current key. That changes the record's version, so
+// reencryptRecord rewrites a record other than the head with the current key. That changes the record's version, so
 // compaction's conditional delete misses a rewritten entry, and sweepOrphanRecords deletes it instead.
 func (l *Log) reencryptRecord(ctx context.Context, r Record) error {
-	if kind, _, _ := strings.Cut(r.Name, "/"); kind != "entry" && kind != "part" {
+	if kind, _, _ := strings.Cut(r.Name, "/"); kind != "entry" && kind != "part" && kind != priorityName {
 		return nil
 	}
 	if encryption.KeyID(r.Value) == l.config.Keys.ID() {

@@ -108,8 +108,9 @@ type Log struct {
 	outbox  *batching.CommandOutbox
 	rounds  *batching.QueryCoalescer[uint64]
 
-	writing sync.Mutex // held while changing the head; lock before applying
-	number  uint64     // of the last batch; guarded by writing
+	writing  sync.Mutex   // held while changing the head; lock before applying
+	number   uint64       // of the last batch; guarded by writing
+	priority headPriority // guarded by writing
 
 	applying   sync.Mutex      // held while applying entries
 	position   appliedPosition // guarded by applying
@@ -152,6 +153,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 		clock: &storeClock{monotonic: c.Monotonic}, reseed: make(chan struct{}, 1),
 	}
 	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.onDecryptionFailure}
+	l.priority.store = l.store
 	if c.Keys.Enabled() {
 		l.self.Key = c.Keys.ID()
 	}

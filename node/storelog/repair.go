@@ -96,7 +96,7 @@ func (l *Log) closeGapBeforeStop(ctx context.Context) error {
 			return l.closeGap(ctx, h)
 		}
 		for l.snapshots.writing.Load() { // the snapshot in progress may close the gap
-			l.sleep(ctx, retryMax)
+			sleep(ctx, retryMax)
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

@@ -34,7 +34,7 @@ func (l *Log) catchUpForLinearizableReads(waitingReads int) (uint64, error) {
 		case l.ctx.Err() != nil:
 			return 0, contract.ErrStopping()
 		}
-		l.sleep(ctx, pause)
+		sleep(ctx, pause)
 		if ctx.Err() != nil {
 			return 0, contract.AsError("read the log", err)
 		}

@@ -1,0 +1,89 @@
+package storelog
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// A server that loses a compare-and-set needs a read and a swap to try again, and the winner only another swap. So a
+// busy server would starve one that is a little further from the store. The loser therefore creates the priority record,
+// and the others pause until it is gone. The record affects only fairness: errors of the store are ignored here.
+
+const (
+	priorityName = "priority"
+	// claimAfter is how long a server loses before it claims priority. Near servers resolve most conflicts sooner.
+	claimAfter = 30 * time.Millisecond
+	// maxPriorityWait bounds the pause for a claim. A claim that lasts so long is deleted, because its server has failed.
+	maxPriorityWait = 500 * time.Millisecond
+	// A server looks for a claim when both of these have passed, so that this costs at most one read for 16 writes.
+	changesPerCheck = 8
+	checkInterval   = 20 * time.Millisecond
+)
+
+// headPriority is this server's part in the priority protocol. The caller holds Log.writing from begin to end.
+type headPriority struct {
+	store Store
+
+	changes   int       // of the head since checkedAt
+	checkedAt time.Time // of the last look for a claim
+
+	began   time.Time // of the current change
+	version string    // of this server's claim; "" = none
+}
+
+// begin precedes a change of the head. From time to time, it waits for the end of another server's claim. It does so
+// even if the head lists no other server, because a new one must win a swap to be listed.
+func (p *headPriority) begin(ctx context.Context) {
+	p.changes++
+	if p.changes >= changesPerCheck && time.Since(p.checkedAt) >= checkInterval {
+		p.awaitNoClaim(ctx)
+		p.changes, p.checkedAt = 0, time.Now()
+	}
+	p.began = time.Now()
+}
+
+// lost follows a compare-and-set that another server has won. It claims priority if the change has taken too long. If
+// another server has it, it waits for that server instead.
+func (p *headPriority) lost(ctx context.Context) {
+	if p.version != "" || time.Since(p.began) < claimAfter {
+		return
+	}
+	version, err := p.store.Put(ctx, priorityName, []byte{1}, "", IgnoreMemoryLimit)
+	switch {
+	case err == nil:
+		p.version = version
+	case errors.Is(err, ErrChanged):
+		p.awaitNoClaim(ctx)
+	}
+}
+
+// end releases this server's claim, if it has one.
+func (p *headPriority) end(ctx context.Context) {
+	if p.version != "" {
+		_ = p.store.Delete(ctx, priorityName, p.version)
+		p.version = ""
+	}
+}
+
+// awaitNoClaim waits for up to maxPriorityWait until the priority record does not exist.
+func (p *headPriority) awaitNoClaim(ctx context.Context) {
+	first := p.readClaim(ctx)
+	deadline := time.Now().Add(maxPriorityWait)
+	for current := first; current != ""; current = p.readClaim(ctx) {
+		if time.Now().After(deadline) {
+			_ = p.store.Delete(ctx, priorityName, first) // fails if it is a later claim
+			return
+		}
+		sleep(ctx, retryMin)
+	}
+}
+
+// readClaim returns the version of the priority record, or "" if it does not exist or cannot be read.
+func (p *headPriority) readClaim(ctx context.Context) string {
+	records, _, err := p.store.Get(ctx, priorityName)
+	if err != nil || ctx.Err() != nil {
+		return ""
+	}
+	return records[0].Version
+}

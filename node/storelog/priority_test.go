@@ -1,0 +1,74 @@
+package storelog_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
+)
+
+// distantStore is a store that each read and write reaches after half of a round trip.
+type distantStore struct {
+	storelog.Store
+	roundTrip time.Duration
+}
+
+func (s distantStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+	time.Sleep(s.roundTrip / 2)
+	defer time.Sleep(s.roundTrip / 2)
+	return s.Store.Get(ctx, names...)
+}
+
+func (s distantStore) Put(
+	ctx context.Context, name string, value []byte, expected string, o ...storelog.WriteOption,
+) (string, error) {
+	time.Sleep(s.roundTrip / 2)
+	defer time.Sleep(s.roundTrip / 2)
+	return s.Store.Put(ctx, name, value, expected, o...)
+}
+
+func TestPriority_BusyServerDoesNotStarveDistantOne(t *testing.T) {
+	t.Parallel()
+	store := memory.New(time.Now)
+	near := start(t, distantStore{store, 200 * time.Microsecond}, nil)
+	far := start(t, distantStore{store, 20 * time.Millisecond}, nil)
+	near.submit(t, policy("web"))
+
+	ctx, stop := context.WithCancel(t.Context())
+	var busy sync.WaitGroup
+	defer busy.Wait()
+	defer stop()
+	for range 2 {
+		busy.Go(func() {
+			for ctx.Err() == nil {
+				_, _, _ = near.Submit(ctx, policy("web"))
+			}
+		})
+	}
+	for i := range 3 {
+		limited, cancel := context.WithTimeout(ctx, 30*time.Second)
+		_, _, err := far.Submit(limited, login(named("user", i), "web"))
+		cancel()
+		if err != nil {
+			t.Fatalf("write %d of the distant server: %v", i, err)
+		}
+	}
+}
+
+func TestPriority_ClaimOfFailedServerIsDeleted(t *testing.T) {
+	t.Parallel()
+	store := memory.New(time.Now)
+	a := start(t, store, nil)
+	if _, err := store.Put(t.Context(), "priority", []byte{1}, ""); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Eventually(t, "the deletion of the claim", func() bool {
+		_, _, _ = a.Submit(t.Context(), policy("web"))
+		records, _, err := store.Get(t.Context(), "priority")
+		return err == nil && records[0].Version == ""
+	})
+}
