@@ -106,6 +106,7 @@ type Log struct {
 	machine *fsm.Machine
 	clock   *storeClock
 	outbox  *batching.CommandOutbox
+	pacer   *entryPacer // used by deliverBatch, which runs for one batch at a time
 	rounds  *batching.QueryCoalescer[uint64]
 
 	writing  sync.Mutex   // held while changing the head; lock before applying
@@ -150,7 +151,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 			SharedSettings:  c.SharedSettings,
 			FormatLevel:     fsm.SupportedFormatLevel,
 		},
-		clock: &storeClock{monotonic: c.Monotonic}, reseed: make(chan struct{}, 1),
+		clock: &storeClock{monotonic: c.Monotonic}, pacer: newEntryPacer(), reseed: make(chan struct{}, 1),
 	}
 	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.onDecryptionFailure}
 	l.priority.store = l.store

@@ -1,0 +1,26 @@
+package storelog_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
+)
+
+func TestPace_LimitsEntriesOfAllServers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const entries, burst = 2000, 16
+		store := memory.New(time.Now)
+		servers := []*serverRecord{start(t, store, nil), start(t, store, nil)}
+		servers[0].submit(t, policy("web"))
+		began := time.Now()
+		for i := range entries {
+			servers[i%2].submit(t, login(named("user", i), "web"))
+		}
+		if got, want := time.Since(began), entries*time.Millisecond; got < want-2*burst*time.Millisecond || got > want {
+			t.Errorf("%d entries took %v of simulated time, want about %v", entries, got, want)
+		}
+	})
+}
