@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/progress"
 	"github.com/hydrastore/hydrastore/internal/watermark"
@@ -122,6 +123,7 @@ type Log struct {
 	fresh      atomic.Int64            // monotonic time at which the state was last known to be current; -1 = never
 	catchUpErr atomic.Pointer[error]   // the result of the last catchUp; nil = success
 	loading    progress.Tracker        // of a snapshot
+	startup    startupProgress
 
 	marked       bool // Config.MarkerFile was written; used by pollLoop, and by Close after it
 	reportedFull bool // used only by pollLoop
@@ -308,6 +310,9 @@ func (l *Log) Ready() error {
 	}
 	if err := l.catchUpErr.Load(); err != nil {
 		return *err
+	}
+	if l.startup.hasBacklog() {
+		return contract.ErrStarting("it is reading the entries that were appended during its start")
 	}
 	return nil
 }

@@ -24,3 +24,24 @@ func TestPace_LimitsEntriesOfAllServers(t *testing.T) {
 		}
 	})
 }
+
+func TestReady_WaitsForShortCatchUpAfterStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		running, starting := start(t, store, nil), newServer(t, store, nil)
+		running.submit(t, policy("web"))
+		for _, step := range []struct {
+			entries int
+			ready   bool
+		}{{600, false}, {600, false}, {100, true}, {600, true}} {
+			for i := range step.entries {
+				running.submit(t, login(named("user", i), "web"))
+			}
+			starting.confirm(t)
+			if err := starting.Ready(); (err == nil) != step.ready {
+				t.Fatalf("%+v: got %v", step, err)
+			}
+		}
+	})
+}

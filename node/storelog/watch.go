@@ -43,7 +43,7 @@ func (l *Log) catchUpForLinearizableReads(waitingReads int) (uint64, error) {
 
 // tryCatchUp makes one attempt to catch up with the store.
 func (l *Log) tryCatchUp(ctx context.Context) error {
-	began := l.config.Monotonic()
+	began, appliedBefore := l.config.Monotonic(), l.applied.Load()
 	for {
 		h, err := l.readHead(ctx)
 		if err != nil {
@@ -61,6 +61,7 @@ func (l *Log) tryCatchUp(ctx context.Context) error {
 			return err
 		}
 	}
+	l.startup.observeCatchUp(appliedBefore, l.applied.Load())
 	for before := l.fresh.Load(); int64(began) > before && !l.fresh.CompareAndSwap(before, int64(began)); {
 		before = l.fresh.Load()
 	}
