@@ -16,6 +16,9 @@ const (
 	claimAfter = 30 * time.Millisecond
 	// maxPriorityWait bounds the pause for a claim. A claim that lasts so long is deleted, because its server has failed.
 	maxPriorityWait = 500 * time.Millisecond
+	// reclaimAfter is when a server that still loses replaces its claim, which the others have deleted by then. A server
+	// that is too slow to win at all thus takes at most half of their time.
+	reclaimAfter = 2 * maxPriorityWait
 	// A server looks for a claim when both of these have passed, so that this costs at most one read for 16 writes.
 	changesPerCheck = 8
 	checkInterval   = 20 * time.Millisecond
@@ -28,7 +31,7 @@ type headPriority struct {
 	changes   int       // of the head since checkedAt
 	checkedAt time.Time // of the last look for a claim
 
-	began   time.Time // of the current change
+	claimAt time.Time // from when a lost compare-and-set leads to a claim
 	version string    // of this server's claim; "" = none
 }
 
@@ -40,19 +43,20 @@ func (p *headPriority) begin(ctx context.Context) {
 		p.awaitNoClaim(ctx)
 		p.changes, p.checkedAt = 0, time.Now()
 	}
-	p.began = time.Now()
+	p.claimAt = time.Now().Add(claimAfter)
 }
 
 // lost follows a compare-and-set that another server has won. It claims priority if the change has taken too long. If
 // another server has it, it waits for that server instead.
 func (p *headPriority) lost(ctx context.Context) {
-	if p.version != "" || time.Since(p.began) < claimAfter {
+	if time.Now().Before(p.claimAt) {
 		return
 	}
+	p.end(ctx)
 	version, err := p.store.Put(ctx, priorityName, []byte{1}, "", IgnoreMemoryLimit)
 	switch {
 	case err == nil:
-		p.version = version
+		p.version, p.claimAt = version, time.Now().Add(reclaimAfter)
 	case errors.Is(err, ErrChanged):
 		p.awaitNoClaim(ctx)
 	}

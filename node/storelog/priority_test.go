@@ -31,11 +31,43 @@ func (s distantStore) Put(
 	return s.Store.Put(ctx, name, value, expected, o...)
 }
 
+// stallingStore stalls after its first claim, until another server has deleted that claim.
+type stallingStore struct {
+	storelog.Store
+	once *sync.Once
+}
+
+func (s stallingStore) Put(
+	ctx context.Context, name string, value []byte, expected string, o ...storelog.WriteOption,
+) (string, error) {
+	version, err := s.Store.Put(ctx, name, value, expected, o...)
+	if name == "priority" && err == nil {
+		s.once.Do(func() {
+			for exists := true; exists; {
+				records, _, err := s.Get(ctx, name)
+				exists = err == nil && records[0].Version == version
+			}
+		})
+	}
+	return version, err
+}
+
 func TestPriority_BusyServerDoesNotStarveDistantOne(t *testing.T) {
 	t.Parallel()
 	store := memory.New(time.Now)
+	writeBesideBusyServer(t, store, distantStore{store, 20 * time.Millisecond})
+}
+
+func TestPriority_ServerClaimsAgainAfterItsClaimHasExpired(t *testing.T) {
+	t.Parallel()
+	store := memory.New(time.Now)
+	writeBesideBusyServer(t, store, stallingStore{distantStore{store, 20 * time.Millisecond}, new(sync.Once)})
+}
+
+// writeBesideBusyServer writes through a server whose view of the store is slow, while another one never pauses.
+func writeBesideBusyServer(t *testing.T, store, slow storelog.Store) {
 	near := start(t, distantStore{store, 200 * time.Microsecond}, nil)
-	far := start(t, distantStore{store, 20 * time.Millisecond}, nil)
+	far := start(t, slow, nil)
 	near.submit(t, policy("web"))
 
 	ctx, stop := context.WithCancel(t.Context())
