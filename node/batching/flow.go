@@ -128,8 +128,8 @@ func OnlyDeletes(t *fsmpb.Transaction) bool {
 // IsDeletion reports whether a Redis command, in lower case, counts as a revocation.
 func IsDeletion(command string) bool { return command == "del" || command == "unlink" }
 
-// isChunkOfImport reports whether a command is a part of a large record that a restore or a migration sends. A limit for
-// clients must not reject it, because the cluster has already dropped its data.
+// isChunkOfImport reports whether a command is a part of a large record that a restore or a migration sends. A limit
+// for clients must not reject it, because the cluster has already dropped its data.
 func isChunkOfImport(c *fsmpb.Command, m *fsm.Machine) bool {
 	chunk := c.GetChunk()
 	return chunk != nil && len(chunk.Owner) == 0 && m.MigrationStatus().Phase == fsm.PhaseRestoring

@@ -47,8 +47,8 @@ func (l *Link) tlsHandshake(ctx context.Context, conn *tls.Conn) error {
 	return l.certs.verifyPeer(conn.ConnectionState())
 }
 
-// signingScheduler is the tlslimit.Scheduler of an accepted connection. It gives input no turns: each read already takes
-// one until the peer has authenticated, and Raft's messages must take none.
+// signingScheduler is the tlslimit.Scheduler of an accepted connection. It gives input no turns: each read already
+// takes one until the peer has authenticated, and Raft's messages must take none.
 type signingScheduler struct{ *connlimit.Conn }
 
 // AwaitInputTurn implements tlslimit.Scheduler.

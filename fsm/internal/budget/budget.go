@@ -38,8 +38,8 @@ const (
 	maxUsersPart  = 4
 
 	// storePart of a disk or of an external store's memory is for the budget. Either holds up to three snapshots, a
-	// reserve for the next one and the log. A log's file has free pages, and Redis allocates up to a quarter more than each
-	// record needs. A snapshot also has the tables that are not accounted, which add up to a third.
+	// reserve for the next one and the log. A log's file has free pages, and Redis allocates up to a quarter more than
+	// each record needs. A snapshot also has the tables that are not accounted, which add up to a third.
 	storePart = 8
 	// bytesPerRecord of the budget allow one record in a table that is not accounted. A node with 1 GiB gets a million.
 	bytesPerRecord = 704
