@@ -7,8 +7,8 @@ import (
 )
 
 // A server that loses a compare-and-set needs a read and a swap to try again, and the winner only another swap. So a
-// busy server would starve one that is a little further from the store. The loser therefore creates the priority record,
-// and the others pause until it is gone. The record affects only fairness: errors of the store are ignored here.
+// busy server would starve one that is a little further from the store. The loser therefore creates the priority
+// record, and the others pause until it is gone. The record affects only fairness, so errors of the store are ignored.
 
 const (
 	priorityName = "priority"

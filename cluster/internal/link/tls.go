@@ -84,9 +84,9 @@ func (c *certFileTLSProvider) verifyConnection(s tls.ConnectionState, roots *x50
 // maxChainLength allows a node's certificate, two intermediates, the root and one cross-signed certificate.
 const maxChainLength = 5
 
-// verifyDialerChain verifies a chain from its end, so that it checks signatures only with keys that roots has certified.
-// crypto/tls would start at the leaf, and compute with keys that any client can choose. Each certificate must precede
-// its issuer. Those that lead to no root are ignored.
+// verifyDialerChain verifies a chain from its end, so that it checks signatures only with keys that roots has
+// certified. crypto/tls would start at the leaf, and compute with keys that any client can choose. Each certificate
+// must precede its issuer. Those that lead to no root are ignored.
 func verifyDialerChain(chain []*x509.Certificate, roots *x509.CertPool) error {
 	if len(chain) > maxChainLength {
 		return fmt.Errorf("the chain has %d certificates, at most %d are allowed", len(chain), maxChainLength)
