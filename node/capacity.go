@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"math"
 
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm"
@@ -39,10 +40,7 @@ func (n *Node) usableDiskBytes() int64 {
 	size := n.config.DiskBytes
 	if size == 0 {
 		measured, _ := cluster.CapacityBytes(n.config.Cluster.Dir)
-		size = int64(min(measured, maxDiskBytes))
+		size = int64(min(measured, math.MaxInt64)) // network file systems report up to 8 EiB
 	}
 	return size - min(diskOverheadBytes, size/2)
 }
-
-// maxDiskBytes caps a measured size. Network file systems report up to 8 EiB, which would overflow.
-const maxDiskBytes = 1 << 60

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// forgetUserAfter is how long a user's circuit stays open after its next trial was due. That user has no sessions left.
+// forgetUserAfter is how long a user's circuit is kept after its next trial was due. It frees the circuits of users
+// whose sessions have ended.
 const forgetUserAfter = 24 * time.Hour
 
 // breaker is the circuit breaker for the refreshes at one provider. A refresh that gets no response can lose its token,

@@ -350,7 +350,7 @@ func (c *Conn) EndWait() {
 
 // Pin exempts the connection from eviction and from Limits.PerSubnet. The caller must limit pinned connections itself,
 // to fewer than Limits.Total. The connection shares its turns with the others of owner, instead of its subnet's.
-// Pin includes MarkAuthenticated.
+// Pin also calls MarkAuthenticated.
 func (c *Conn) Pin(owner string) {
 	c.MarkAuthenticated()
 	c.flow.Store(new("owner " + owner))

@@ -20,7 +20,7 @@ const authenticationInterval = time.Minute
 //   - the subnets from which a client has recently authenticated;
 //   - each tier of the other subnets, by their recent connections.
 //
-// A flood from many subnets thus has a single share.
+// A flood thus gets one share for each group that it is in, however many subnets it has.
 type signingQueue struct {
 	slots *fairqueue.Semaphore
 
