@@ -70,7 +70,7 @@ type Config struct {
 	// MemoryBytes is the memory that this node may use. The smallest node determines the cluster's budget. Default 0:
 	// this node does not limit the budget.
 	MemoryBytes int64
-	// DiskBytes is the disk space that this node may use. With MemoryBytes and without Store, it also limits the budget.
+	// DiskBytes is the size of this node's disk. With MemoryBytes and without Store, it limits the budget, not the files.
 	// Default 0: the size of the data directory's file system when the node starts.
 	DiskBytes int64
 

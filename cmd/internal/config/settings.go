@@ -295,8 +295,9 @@ func (l *loader) limitSettings() []Setting {
 				"cluster's budget for data follows from the smallest node's memory."},
 		{Key: "limits.disk", Default: "0",
 			value: parserAllowingZero(sizeRangeParser(256<<20, maxDisk)).bindTo(&c.DiskBytes),
-			Help: "Disk space that this node may use, such as `20GiB`. 0: the size of the data directory's file system. The " +
-				"cluster's budget for data is at most an eighth of the smallest disk. No effect with an external store."},
+			Help: "Size of this node's disk, such as `20GiB`. 0: that of the data directory's file system. The cluster's " +
+				"budget for data is at most an eighth of the smallest disk. It does not limit the node's files, and has no " +
+				"effect with an external store."},
 	}
 }
 
