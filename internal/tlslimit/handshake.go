@@ -15,12 +15,12 @@ func KeyExchanges() []tls.CurveID {
 }
 
 // LimitSigning returns the certificate for one handshake, as a result of tls.Config.GetCertificate. If the connection
-// is from Server and has a Scheduler, the key signs only while it holds a slot. A turn would not do: an RSA signature
+// is from Server, the key signs only while it holds a slot. A turn would not do: an RSA signature
 // can take longer than a goroutine's time slice.
 func LimitSigning(certificate *tls.Certificate, hello *tls.ClientHelloInfo) *tls.Certificate {
 	c, isLimited := hello.Conn.(*conn)
 	key, canSign := certificate.PrivateKey.(crypto.Signer)
-	if !isLimited || c.scheduler == nil || !canSign {
+	if !isLimited || !canSign {
 		return certificate
 	}
 	limited := *certificate

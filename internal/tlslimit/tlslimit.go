@@ -35,8 +35,7 @@ type Scheduler interface {
 	AcquireSigningSlot() (release func(), err error)
 }
 
-// Server is tls.Server with these limits. The result's NetConn is a wrapper, whose own NetConn method returns raw. With
-// a nil scheduler, the connection never waits.
+// Server is tls.Server with these limits. The result's NetConn is a wrapper, whose own NetConn method returns raw.
 func Server(raw net.Conn, config *tls.Config, scheduler Scheduler) *tls.Conn {
 	limited := &conn{Conn: raw, scheduler: scheduler}
 	secured := tls.Server(limited, config)
@@ -48,7 +47,7 @@ func Server(raw net.Conn, config *tls.Config, scheduler Scheduler) *tls.Conn {
 type conn struct {
 	net.Conn
 	handshakeBuffer reflect.Value // a bytes.Buffer
-	scheduler       Scheduler     // may be nil
+	scheduler       Scheduler
 
 	stream           recordCounter
 	recordsSinceTurn int
@@ -64,7 +63,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(p[:min(len(p), c.stream.payloadLeft+readAheadBytes)])
 	c.recordsSinceTurn += c.stream.count(p[:n])
-	if c.scheduler == nil || c.recordsSinceTurn < recordsPerTurn {
+	if c.recordsSinceTurn < recordsPerTurn {
 		return n, err
 	}
 	c.recordsSinceTurn = 0

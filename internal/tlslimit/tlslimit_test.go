@@ -18,11 +18,11 @@ import (
 
 // upload describes a client that sends data and closes its connection.
 type upload struct {
-	version    uint16             // the highest; 0 = the default
-	curves     []tls.CurveID      // nil = the default
-	helloBytes int                // about that many bytes of ALPN names
-	writes     []int              // the sizes of its writes, which reach the socket together
-	scheduler  tlslimit.Scheduler // of the server
+	version    uint16        // the highest; 0 = the default
+	curves     []tls.CurveID // nil = the default
+	helloBytes int           // about that many bytes of ALPN names
+	writes     []int         // the sizes of its writes, which reach the socket together
+	scheduler  scheduler     // of the server
 }
 
 // scheduler is a tlslimit.Scheduler whose functions may be nil.
