@@ -11,7 +11,8 @@ import (
 )
 
 // Apply may release the state's lock after this much work, which bounds how long reads wait; see applyLock. The state
-// is consistent whenever the lock is released, and each command is atomic.
+// is consistent whenever the lock is released, and each command is atomic, except that a pipeline's transactions
+// are so separately.
 const (
 	commandsPerLock               = 32
 	removalsPerLock               = 8
@@ -89,6 +90,7 @@ func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int
 		out[i] = BatchResult{Origin: b.OriginNode, Incarnation: b.Incarnation, Number: b.Number, Results: pointers[:n:n]}
 		stateOf(m).Origin = b.OriginNode
 		stateOf(m).awaited = m.awaited(term, b.OriginNode, b.Incarnation)
+		stateOf(m).lock = &m.applyLock
 		m.applyCommands(b.Commands, pointers[:n])
 		pointers = pointers[n:]
 	}

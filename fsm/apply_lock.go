@@ -22,7 +22,7 @@ type applyLock struct {
 // block meanwhile.
 func (l *applyLock) do(slice func()) {
 	if !l.held {
-		l.acquire()
+		l.Lock()
 	}
 	slice()
 	if l.keepUntil.IsZero() || !l.now().Before(l.keepUntil) {
@@ -30,7 +30,8 @@ func (l *applyLock) do(slice func()) {
 	}
 }
 
-func (l *applyLock) acquire() {
+// Lock implements sync.Locker. It waits for the current readers.
+func (l *applyLock) Lock() {
 	l.held = true
 	l.keepUntil = time.Time{}
 	if l.now == nil {
@@ -45,6 +46,9 @@ func (l *applyLock) acquire() {
 	acquired := l.now()
 	l.keepUntil = acquired.Add(min(acquired.Sub(requested), maxLockExtension))
 }
+
+// Unlock implements sync.Locker, for a slice that only reads for a while. The slice must call Lock before it ends.
+func (l *applyLock) Unlock() { l.release() }
 
 // release unlocks the state if a slice has left it locked.
 func (l *applyLock) release() {

@@ -11,7 +11,7 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
-	result, work := s.applications.Transact(a, c, s.awaited)
+	result, work := s.applications.Transact(a, c, appdb.TransactOptions{Awaited: s.awaited, Lock: s.lock})
 	r.Payload = &fsmpb.Result_Transact{Transact: result}
 	s.effects.work += work
 	return nil

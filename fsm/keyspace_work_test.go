@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -44,6 +45,40 @@ func TestDryRunUnlocked_LetsApplyProceedAndSeesOneMoment(t *testing.T) {
 	if got := a.dryRun(operation("get", key)).Replies[0].Str; got != "after" {
 		t.Errorf("the write has left %q", got)
 	}
+}
+
+// Both transactions are in one command, so a read that sees only the first has run while the second computed.
+func TestTransact_ExpensiveTransactionLetsReadsProceed(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.done(operation("sadd", "text", strings.Repeat("a", 1<<16)))
+	scan := operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", 10)+"b")
+	command := ofShop(operation("incr", "cheap"), 0)
+	pipeline := command.GetTransact()
+	pipeline.Transactions = append(pipeline.Transactions,
+		transaction(0, operation("incr", "before"), scan, operation("incr", "after")))
+
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		defer stop()
+		for ctx.Err() == nil {
+			values := a.dryRun(operation("mget", "cheap", "before", "after")).Replies[0].Elems
+			if values[1].Str != values[2].Str {
+				t.Errorf("a read has seen half of a transaction: %v", values)
+				return
+			}
+			if values[0].Str != values[1].Str {
+				return
+			}
+		}
+		t.Error("no read has run during the expensive transaction")
+	})
+	for ctx.Err() == nil {
+		a.apply(command)
+	}
+	reader.Wait()
 }
 
 func TestDryRunUnlocked_StopsWhenItMust(t *testing.T) {

@@ -48,7 +48,7 @@ const (
 )
 
 // Machine is the replicated state machine. Apply, Snapshot and Restore must be called from one goroutine, in log order.
-// All other methods are safe for concurrent use and see each command atomically.
+// All other methods are safe for concurrent use and see each command or Redis transaction atomically.
 type Machine struct {
 	// mu guards the state. Apply write-locks it for a few commands at a time, and reads read-lock it. The applying
 	// goroutine reads without it.

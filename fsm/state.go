@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"sync"
+
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
@@ -37,7 +39,8 @@ type state struct {
 	effects        entryEffects
 
 	// Of the current batch and command.
-	awaited       bool // a caller waits for the batch's results
+	awaited       bool        // a caller waits for the batch's results
+	lock          sync.Locker // the write lock, which Apply holds
 	callerSession callerSessionRef
 	resultSlot    sessionSlot // the session in the result; 0 = none
 }

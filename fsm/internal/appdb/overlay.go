@@ -28,7 +28,8 @@ type overlay struct {
 	maxValueBytes int
 	maxWork       keyspace.Work // of each transaction
 	decodedBytes  int           // of the session values that it has loaded
-	lock          *ReadLock     // nil = the caller holds the lock throughout
+	lock          *ReadLock     // nil = the caller holds the lock throughout, or this is apply
+	writeLock     writeLock     // set while apply runs the operations
 
 	keys    []*txKey         // in the order of their first access
 	index   map[keyID]*txKey // nil while keys is short

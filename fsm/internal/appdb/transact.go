@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -14,23 +15,27 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+// TransactOptions are the inputs of Transact that may differ between replicas. The state does not depend on them.
+type TransactOptions struct {
+	Awaited bool // a caller waits for the outcomes; otherwise the result has none
+	// Lock is the state's write lock, which the caller holds. It is released while an expensive transaction computes.
+	Lock sync.Locker
+}
+
 // Transact applies the transactions of a command in order, until one conflicts, one does not fit into the command's
-// MaxWork, or MaxPipelineWork is exceeded. The result has their outcomes only if awaited is set.
+// MaxWork, or MaxPipelineWork is exceeded.
 func (t *Table) Transact(
-	a *Application, c *fsmpb.Transact, awaited bool,
+	a *Application, c *fsmpb.Transact, options TransactOptions,
 ) (_ *fsmpb.TransactResult, work keyspace.Work) {
 	for _, i := range c.Incidents {
 		t.countIncident(a, session.IncidentKind(i.Kind), i.Detail, i.Count)
-	}
-	if c.Ticket != 0 {
-		t.deletePlainKey(a, reservationDatabase, reservationKey(c.Ticket))
 	}
 	result := &fsmpb.TransactResult{}
 	budget := keyspace.Work(min(cmp.Or(c.MaxWork, uint64(MaxScriptWork)), uint64(MaxScriptWork)))
 	for _, tx := range c.Transactions {
 		o := t.newOverlay(a, t.env.ClockMS, c.MaxValueBytes)
 		o.maxWork = min(max(budget-work, 0), MaxWorkOf(tx))
-		out := o.runAndCommit(tx, c.Ticket)
+		out := o.runAndCommit(tx, c.Ticket, options.Lock)
 		work += o.work + o.evictionWork
 		if out.Conflict {
 			result.Ticket = t.reserve(a, o.accessedKeys(), c.Ticket)
@@ -40,7 +45,7 @@ func (t *Table) Transact(
 			result.NeedsMoreWork = true
 			break
 		}
-		if awaited {
+		if options.Awaited {
 			result.Outcomes = append(result.Outcomes, out.toProto())
 		}
 		if work > MaxPipelineWork {
@@ -50,9 +55,11 @@ func (t *Table) Transact(
 	return result, work
 }
 
-func (o *overlay) runAndCommit(tx *fsmpb.Transaction, ticket uint64) Outcome {
-	o.begin(tx)
-	out := o.run()
+func (o *overlay) runAndCommit(tx *fsmpb.Transaction, ticket uint64, lock sync.Locker) Outcome {
+	out := o.runInApply(tx, lock)
+	if ticket != 0 { // not before the run, or the next in the queue could start its retry without this commit
+		o.t.deletePlainKey(o.app, reservationDatabase, reservationKey(ticket))
+	}
 	if out.Err != nil || out.Aborted || out.Conflict {
 		return out
 	}

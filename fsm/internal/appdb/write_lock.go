@@ -1,0 +1,38 @@
+package appdb
+
+import (
+	"sync"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+)
+
+// Only the applying goroutine changes the state, and a transaction only reads it before its commit. So apply needs the
+// state's write lock only for the commit. It keeps the lock during a cheap transaction all the same, because taking it
+// again would wait for all readers.
+
+// writeLock is the state's write lock during one run of a transaction in apply.
+type writeLock struct {
+	sync.Locker // nil = there is none to release
+	released    bool
+}
+
+// release lets reads proceed. Further calls have no effect.
+func (l *writeLock) release() {
+	if l.Locker != nil && !l.released {
+		l.released = true
+		l.Unlock()
+	}
+}
+
+// runInApply executes tx while the caller holds lock. If tx turns out to be expensive, Charge releases the lock until
+// the run has ended.
+func (o *overlay) runInApply(tx *fsmpb.Transaction, lock sync.Locker) Outcome {
+	o.writeLock = writeLock{Locker: lock}
+	o.begin(tx)
+	out := o.run()
+	if o.writeLock.released {
+		lock.Lock()
+	}
+	o.writeLock = writeLock{} // the commit must keep the lock, whatever it charges
+	return out
+}
