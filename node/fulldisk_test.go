@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -158,6 +159,50 @@ func TestFullDisk_EachApplicationHasShareOfReserve(t *testing.T) {
 
 	free.Store(100 << 20) // still nearly full, but a snapshot fits
 	testutil.Eventually(t, "a deletion after the next snapshot", deleteNext)
+}
+
+// A node writes pending touches in its own commands, which have no limit.
+func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
+	t.Parallel()
+	const savesPerRound, maxRounds = 8000, 15 // a round fits into the queue, and all of them exceed a share
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+	connect := func(name string) contract.Keyspace {
+		app, err := c.nodes[0].CreateApplication(t.Context(), operator, session.Application{Name: name, Framework: "express"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, err := c.nodes[0].OpenKeyspace(t.Context(), with(app.Key), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return conn
+	}
+	saves, expires := 0, time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
+	saveTimestamp := func(conn contract.Keyspace) error {
+		saves++
+		expires = expires.Add(time.Millisecond)
+		value := fmt.Sprintf(`{"cookie":{"expires":%q}}`, expires.Format("2006-01-02T15:04:05.000Z"))
+		return execOne(t, conn, "set", "sess:"+strings.Repeat("a", 32), value, "EX", "1800")
+	}
+	flooder, other := connect("shop"), connect("blog")
+	err := errors.Join(saveTimestamp(flooder), saveTimestamp(other))
+	free.Store(15 << 20)
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
+
+	for err == nil && saves < savesPerRound*maxRounds {
+		err = saveTimestamp(flooder)
+		if saves%savesPerRound == 0 {
+			testutil.Eventually(t, "an empty queue", func() bool { return c.nodes[0].TouchesWaiting() == 0 })
+		}
+	}
+	if !errors.Is(err, contract.ErrNoSpace) || saves < 30_000 {
+		t.Errorf("after %d touches: got %v, want ErrNoSpace at about 8 MiB", saves, err)
+	}
+	if err := saveTimestamp(other); err != nil {
+		t.Errorf("the touch of another application: %v", err)
+	}
 }
 
 func execOne(t *testing.T, conn contract.Keyspace, name string, args ...string) error {

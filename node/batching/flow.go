@@ -14,6 +14,7 @@ const (
 	groupUnknownKeys = "unknown keys" // logouts with a key that this node does not know, which any client can send
 	groupLogins      = "logins"       // the steps of logins, which would otherwise each wait a turn of all active users
 	groupRequests    = "requests"     // all other requests by REST, forward auth, pages and compatibility protocols
+	groupTouches     = "touches"      // in no queue; see TouchFlow
 	groupCluster     = "cluster"      // the nodes' own writes, such as queued touches, and those of operators
 )
 
@@ -32,6 +33,10 @@ func (f Flow) IsCluster() bool { return f.Group == groupCluster }
 func ApplicationFlow(name string) Flow {
 	return Flow{Group: "application " + name, Owner: fsm.KeyOwner{Name: name, IsApplication: true}}
 }
+
+// TouchFlow returns the flow that is charged for the space of a caller's queued touches. It is not that of its writes,
+// so that its checks still work when those have used their share.
+func TouchFlow(owner fsm.KeyOwner) Flow { return Flow{Group: groupTouches, Owner: owner} }
 
 // applicationRevocationFlow returns the flow of an application's deletions. They can be expensive, and the leader holds
 // back whole groups for that, so no other caller's logouts are in their group.

@@ -11,8 +11,11 @@ type EntryShares struct {
 	exceeded bool
 }
 
-// Take counts a command, unless its flow has already appended limit bytes.
+// Take counts a command, unless its flow has already appended limit bytes. The cluster's flow has no limit.
 func (s *EntryShares) Take(f Flow, bytes, limit int64) bool {
+	if f.IsCluster() {
+		return true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.appended[f] >= limit {

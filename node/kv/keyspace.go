@@ -188,7 +188,7 @@ func (k *authenticatedApp) runLocally(
 		if session.CodeOf(d.Err) == session.CodeOverloaded {
 			return append(outcomes, d.Outcome), stepReturn, 0
 		}
-		if s.needsReplication(d) || !s.queueTouches(d) {
+		if s.needsReplication(d) || !k.queueTouches(d) {
 			return outcomes, stepSubmit, d.Work
 		}
 		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {

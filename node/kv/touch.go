@@ -46,17 +46,18 @@ func (s *Service) needsReplication(d fsm.DryRunResult) bool {
 
 // queueTouches queues the touches of a transaction that does not need the log. It returns false if the queue rejects
 // one; the transaction must then go through the log.
-func (s *Service) queueTouches(d fsm.DryRunResult) bool {
+func (k *authenticatedApp) queueTouches(d fsm.DryRunResult) bool {
+	s := k.service
 	for _, t := range d.Touches {
 		mode := touchMode(t)
-		if mode == core.TouchAsync && !s.core.QueueTouch(t.Proto()) {
+		if mode == core.TouchAsync && !s.core.QueueTouch(k.owner(), t.Proto()) {
 			s.core.CountTouch(core.TouchSync)
 			return false
 		}
 		s.core.CountTouch(mode)
 	}
 	for _, access := range d.Accesses {
-		s.core.QueueTouch(access) // if it is dropped, the next read repeats it
+		s.core.QueueTouch(k.owner(), access) // if it is dropped, the next read repeats it
 	}
 	return true
 }

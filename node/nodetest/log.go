@@ -181,6 +181,9 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 // Admit implements wiring.Log.
 func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbox.Admit(ctx, f) }
 
+// TakeShare implements wiring.Log. The log has unlimited space.
+func (l *Log) TakeShare(batching.Flow, int64) bool { return true }
+
 // RunAtBarrier implements wiring.Log.
 func (l *Log) RunAtBarrier(_ context.Context, f func()) error {
 	l.entry.Lock()

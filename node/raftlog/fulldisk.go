@@ -84,6 +84,11 @@ func (l *Log) checkQuorumHasSpace() error {
 // just enough to cause the next snapshot, and holds about 50,000 logouts.
 const reserveShareBytes = cluster.NearlyFullSnapshotBytes
 
+// TakeShare implements core.Log. Flows have shares only while no quorum has disk space.
+func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
+	return l.checkQuorumHasSpace() == nil || l.reserveShares.Take(f, bytes, reserveShareBytes)
+}
+
 // submitToReserve is Submit while no quorum has disk space; full is the reason. It rejects commands that add data. The
 // others still grow the log, which cannot be compacted if no snapshot fits. So each flow has a share of the reserve.
 func (l *Log) submitToReserve(ctx context.Context, c *fsmpb.Command, full error) (*fsmpb.Result, uint64, error) {
@@ -91,7 +96,7 @@ func (l *Log) submitToReserve(ctx context.Context, c *fsmpb.Command, full error)
 		return nil, 0, errNoSpace("nothing new can be stored: %v; reads and deletions still work", full)
 	}
 	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
-	if !flow.IsCluster() && !l.reserveShares.Take(flow, bytes, reserveShareBytes) {
+	if !l.reserveShares.Take(flow, bytes, reserveShareBytes) {
 		return nil, 0, errNoSpace("the caller's recent writes fill its share of the disks' reserve: %v", full)
 	}
 	result, index, err := l.submit(ctx, c)

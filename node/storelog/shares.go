@@ -34,17 +34,27 @@ func (l *Log) checkStagedSize(c *fsmpb.Command) error {
 	return nil
 }
 
-// takeShare returns CodeOverloaded if the flow of c has used its share of the store. The share shrinks with the free
-// memory, as in fairqueue.MayTakeSlot. A flow that writes through all servers leaves more than half of that memory for
-// the next snapshot and for other flows.
-func (l *Log) takeShare(c *fsmpb.Command) error {
+// shareBytes returns the share of each flow, if the store has a memory limit. The share shrinks with the free memory,
+// as in fairqueue.MayTakeSlot. A flow that writes through all servers leaves more than half of that memory for the next
+// snapshot and for other flows.
+func (l *Log) shareBytes() (share int64, limited bool) {
 	h, free := l.known.Load(), l.store.FreeBytes()
 	if h == nil || free == Unlimited {
-		return nil
+		return 0, false
 	}
-	flow := batching.FlowOf(c, l.machine)
-	share := max(minShareBytes, (free-reserveBytes(h))/int64(2*max(1, len(h.Servers))))
-	if flow.IsCluster() || l.shares.Take(flow, int64(c.SizeVT()), share) {
+	return max(minShareBytes, (free-reserveBytes(h))/int64(2*max(1, len(h.Servers)))), true
+}
+
+// TakeShare implements core.Log.
+func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
+	share, limited := l.shareBytes()
+	return !limited || l.shares.Take(f, bytes, share)
+}
+
+// takeShareFor returns CodeOverloaded if the flow of c has used its share of the store.
+func (l *Log) takeShareFor(c *fsmpb.Command) error {
+	share, limited := l.shareBytes()
+	if !limited || l.shares.Take(batching.FlowOf(c, l.machine), int64(c.SizeVT()), share) {
 		return nil
 	}
 	return &session.Error{

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -13,7 +14,8 @@ import (
 func (a *Authorizer) Touch(ctx context.Context, t *Target, tickle bool) (fsm.SessionRecord, uint64, error) {
 	point := t.caller.point
 	mode := core.RequiredTouchMode(*t.record, point.TimeMS, tickle)
-	if mode == core.TouchAsync && !a.core.QueueTouch(t.pendingTouch(tickle)) {
+	owner := fsm.KeyOwner{Name: username.ShareOwner(t.caller.record.User)}
+	if mode == core.TouchAsync && !a.core.QueueTouch(owner, t.pendingTouch(tickle)) {
 		mode = core.TouchSync
 	}
 	a.core.CountTouch(mode)

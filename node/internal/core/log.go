@@ -22,6 +22,9 @@ type Log interface {
 	Submit(context.Context, *fsmpb.Command) (r *fsmpb.Result, index uint64, err error)
 	// Admit returns CodeOverloaded if Submit would reject a command of the flow now. It does not block.
 	Admit(context.Context, batching.Flow) error
+	// TakeShare charges a flow for bytes that this server will append on its behalf, in a command of its own. It returns
+	// false if space is short and the flow has used its share of it. It does not block.
+	TakeShare(f batching.Flow, bytes int64) bool
 	// ConfirmRead waits for a read index: it returns once the state machine has applied everything acknowledged on any
 	// server before the call. It returns that index and the log's time.
 	ConfirmRead(context.Context) (index uint64, timeMS int64, err error)

@@ -2,7 +2,6 @@ package core
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -23,9 +23,16 @@ type touchQueue struct {
 	size    prometheus.Gauge
 
 	mu      sync.Mutex
-	pending map[touchKey]*fsmpb.Touch // the values are immutable
-	timer   *time.Timer               // non-nil while a background write is scheduled or running
+	pending map[touchKey]pendingTouch
+	timer   *time.Timer // non-nil while a background write is scheduled or running
 	closed  bool
+}
+
+// pendingTouch is the latest touch with its key.
+type pendingTouch struct {
+	touch *fsmpb.Touch // immutable
+	// awaitsFlush means that no flush has taken the touch. A later one then replaces it without growing the log.
+	awaitsFlush bool
 }
 
 // touchKey is equal for touches of which only the latest needs to be written.
@@ -44,7 +51,7 @@ func touchKeyOf(t *fsmpb.Touch) touchKey {
 }
 
 func newTouchQueue() *touchQueue {
-	q := &touchQueue{pending: map[touchKey]*fsmpb.Touch{}}
+	q := &touchQueue{pending: map[touchKey]pendingTouch{}}
 	total := q.metrics.CounterVec("touches_total",
 		"Session touches by mode: none (within the window), async, sync.", "touch")
 	for mode, label := range [...]string{TouchNone: "none", TouchAsync: "async", TouchSync: "sync"} {
@@ -64,21 +71,26 @@ func (c *Core) PendingTouches() int {
 	return len(c.touches.pending)
 }
 
-// QueueTouch queues a touch for the next batch and takes ownership of it. It returns false if the queue is full or
-// closed; the caller must then write the touch synchronously.
-func (c *Core) QueueTouch(t *fsmpb.Touch) bool {
+// QueueTouch queues a touch for the next batch and takes ownership of it. The batch is the node's own command, so the
+// owner of the request's key is charged here. QueueTouch returns false if the queue is full or closed, or if the owner
+// has used its share of the log's space; the caller must then write the touch synchronously.
+func (c *Core) QueueTouch(owner fsm.KeyOwner, t *fsmpb.Touch) bool {
 	q, key := c.touches, touchKeyOf(t)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	old := q.pending[key]
-	noRoom := old == nil && len(q.pending) >= c.config.PendingTouches
+	old, isPending := q.pending[key]
+	noRoom := !isPending && len(q.pending) >= c.config.PendingTouches
 	if q.closed || noRoom {
 		return false
 	}
-	if old == nil || t.UsedMs > old.UsedMs {
-		q.pending[key] = t
-		q.size.Set(float64(len(q.pending)))
+	if isPending && t.UsedMs <= old.touch.UsedMs {
+		return true
 	}
+	if !old.awaitsFlush && !c.log.TakeShare(batching.TouchFlow(owner), int64(t.SizeVT())) {
+		return false
+	}
+	q.pending[key] = pendingTouch{touch: t, awaitsFlush: true}
+	q.size.Set(float64(len(q.pending)))
 	if q.timer == nil {
 		q.timer = time.AfterFunc(c.config.TouchInterval, c.flushInBackground)
 	}
@@ -104,10 +116,7 @@ func (c *Core) flushInBackground() {
 // nothing while the cluster is not open, since the state machine would reject it.
 func (c *Core) FlushTouches(ctx context.Context) error {
 	q := c.touches
-	q.mu.Lock()
-	touches := slices.Collect(maps.Values(q.pending))
-	q.mu.Unlock()
-	for batch := range slices.Chunk(touches, fsm.MaxBatchTouches) {
+	for batch := range slices.Chunk(q.beginFlush(), fsm.MaxBatchTouches) {
 		if c.fsm.MigrationPhase() != fsm.PhaseOpen {
 			return nil
 		}
@@ -123,12 +132,24 @@ func (c *Core) FlushTouches(ctx context.Context) error {
 	return nil
 }
 
+// beginFlush returns all touches. They stay pending until remove.
+func (q *touchQueue) beginFlush() []*fsmpb.Touch {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	touches := make([]*fsmpb.Touch, 0, len(q.pending))
+	for key, p := range q.pending {
+		touches = append(touches, p.touch)
+		q.pending[key] = pendingTouch{touch: p.touch}
+	}
+	return touches
+}
+
 // remove keeps the touches that have replaced written ones in the meantime.
 func (q *touchQueue) remove(written []*fsmpb.Touch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, t := range written {
-		if key := touchKeyOf(t); q.pending[key] == t {
+		if key := touchKeyOf(t); q.pending[key].touch == t {
 			delete(q.pending, key)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -21,6 +22,20 @@ type touchLog struct {
 	mu       sync.Mutex
 	failures int
 	usedMS   []int64
+	charges  int // successful calls of TakeShare
+}
+
+// maxCharges is the share of a touchLog.
+const maxCharges = 3
+
+func (l *touchLog) TakeShare(batching.Flow, int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.charges == maxCharges {
+		return false
+	}
+	l.charges++
+	return true
 }
 
 func (l *touchLog) Submit(_ context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
@@ -54,9 +69,13 @@ func newCore(l core.Log) *core.Core {
 
 func queue(t *testing.T, c *core.Core, usedMS int64) {
 	t.Helper()
-	if !c.QueueTouch(&fsmpb.Touch{Id: make([]byte, session.IDBytes), UsedMs: usedMS}) {
+	if !tryQueue(c, usedMS) {
 		t.Fatalf("the touch at %d was rejected", usedMS)
 	}
+}
+
+func tryQueue(c *core.Core, usedMS int64) bool {
+	return c.QueueTouch(fsm.KeyOwner{Name: "ada"}, &fsmpb.Touch{Id: make([]byte, session.IDBytes), UsedMs: usedMS})
 }
 
 func TestQueueTouch_RetriesLatestUse(t *testing.T) {
@@ -85,6 +104,22 @@ func TestQueueTouch_KeepsUseThatArrivesDuringWrite(t *testing.T) {
 		queue(t, c, 2)
 		<-time.After(time.Second)
 		l.want(t, 1, 2)
+	})
+}
+
+// The touch stays pending throughout, because a later use replaces it during each write.
+func TestQueueTouch_ChargesOwnerOncePerWrite(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := &touchLog{}
+		c := newCore(l)
+		usedMS := int64(0)
+		for usedMS < 5000 && tryQueue(c, usedMS) {
+			<-time.After(70 * time.Millisecond)
+			usedMS += 70
+		}
+		<-time.After(time.Second)
+		l.want(t, 210, 560, 910)
 	})
 }
 
