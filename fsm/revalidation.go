@@ -193,11 +193,16 @@ func (s *state) providerSessionAt(slot sessionSlot) contract.ProviderSession {
 }
 
 // DueSessions returns up to limit active sessions of all nodes that are due for revalidation at nowMS, the longest due
-// first.
-func (m *Machine) DueSessions(nowMS int64, limit int) []contract.ProviderSession {
+// first. It returns one for each user, and none of exceptUsers. The user quota bounds how many sessions it skips.
+func (m *Machine) DueSessions(nowMS int64, limit int, exceptUsers []string) []contract.ProviderSession {
 	return withReadLock(m, func(s *state) (due []contract.ProviderSession) {
+		skipped := map[userSlot]bool{}
+		for _, name := range exceptUsers {
+			skipped[s.users.find(name)] = true
+		}
 		s.sessions.revalidations.AscendLessThan(sessionDueTime{ms: nowMS + 1}, func(e sessionDueTime) bool {
-			if s.isActive(e.slot) {
+			if user := s.sessions.at(e.slot).user; !skipped[user] && s.isActive(e.slot) {
+				skipped[user] = true
 				due = append(due, s.providerSessionAt(e.slot))
 			}
 			return len(due) < limit

@@ -68,7 +68,7 @@ func TestRevalidateSession_SurvivesSnapshotAndFreesMemory(t *testing.T) {
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(1)), DueMs: start + 300_000})) // a late revocation
 	l.must(revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(2))}))                         // not from a provider
 	for _, m := range []*fsm.Machine{l.m, restored(t, snapshotOf(t, l.m), fsm.Options{})} {
-		early, due := m.DueSessions(start+399_999, 9), m.DueSessions(start+400_000, 9)
+		early, due := m.DueSessions(start+399_999, 9, nil), m.DueSessions(start+400_000, 9, nil)
 		if len(early) != 0 || len(due) != 1 || string(due[0].Tokens) != "second" {
 			t.Errorf("got %+v, then %+v", early, due)
 		}

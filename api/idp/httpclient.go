@@ -13,7 +13,7 @@ const (
 	// maxResponseBytes limits each response of a provider.
 	maxResponseBytes = 1 << 20
 	// maxConnections limits the connections to one host of a provider. Any client can cause a token request.
-	maxConnections = 2 * revalidationBatch
+	maxConnections = 2 * maxRevalidations
 	// responseTTL is how long a response is cached. Any client can send tokens with unknown key IDs, and each would
 	// otherwise cause a request to the provider.
 	responseTTL = time.Second
@@ -54,7 +54,7 @@ type boundedTransport struct{ *http.Transport }
 func newBoundedTransport(c Config) boundedTransport {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = c.TLS.Clone()
-	transport.MaxConnsPerHost, transport.MaxIdleConnsPerHost = maxConnections, revalidationBatch
+	transport.MaxConnsPerHost, transport.MaxIdleConnsPerHost = maxConnections, maxRevalidations
 	return boundedTransport{transport}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,8 +13,6 @@ import (
 )
 
 const (
-	// revalidationBatch is how many sessions are revalidated at once.
-	revalidationBatch = 32
 	// pollInterval is the time between two looks at the node's own state while no session is due.
 	pollInterval = time.Second
 	// maxRetryDelay is the longest time between two attempts to revalidate a session while its provider fails.
@@ -27,11 +24,11 @@ const (
 
 // Service is the part of the session service that revalidation uses.
 type Service interface {
-	ClaimDueSessions(ctx context.Context, limit int) ([]contract.ProviderSession, error)
+	ClaimDueSessions(ctx context.Context, limit int, exceptUsers []string) ([]contract.ProviderSession, error)
 	RecordRevalidation(context.Context, contract.Revalidation) (time.Time, error)
 }
 
-// Run discovers the providers, and revalidates sessions until ctx is done. It finishes a batch that it has begun,
+// Run discovers the providers, and revalidates sessions until ctx is done. It finishes those that it has begun,
 // unless Close is called, so the service must accept writes until Run returns.
 func (ps *Providers) Run(ctx context.Context, service Service) {
 	var discoveries sync.WaitGroup
@@ -51,11 +48,10 @@ func (ps *Providers) Run(ctx context.Context, service Service) {
 		}
 	}
 	for ctx.Err() == nil {
-		if ps.RevalidateDue(ctx, service) < revalidationBatch {
-			select {
-			case <-ctx.Done():
-			case <-time.After(pollInterval):
-			}
+		ps.RevalidateDue(ctx, service)
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollInterval):
 		}
 	}
 	for _, p := range ps.all {
@@ -63,33 +59,13 @@ func (ps *Providers) Run(ctx context.Context, service Service) {
 	}
 }
 
-// RevalidateDue revalidates one batch of the sessions that are due, unless another node is responsible for them. It
-// returns for how many of them the log has accepted the writes.
-func (ps *Providers) RevalidateDue(ctx context.Context, service Service) int {
-	due, err := service.ClaimDueSessions(ctx, revalidationBatch)
-	if err != nil {
-		return 0 // the node is not ready, which it reports itself
+// revalidate revalidates one session, and returns the error of its writes.
+func (ps *Providers) revalidate(service Service, s contract.ProviderSession) error {
+	c, tokens := clientOf(ps.clients, s)
+	if c == nil {
+		return record(ps.refreshing, service, ps.withoutClient(s))
 	}
-	errs := make([]error, len(due))
-	var work sync.WaitGroup
-	sharing := map[string]bool{} // users whose sessions are all covered by one revalidation
-	for i, s := range due {
-		c, tokens := clientOf(ps.clients, s)
-		switch {
-		case c == nil:
-			work.Go(func() { errs[i] = record(ps.refreshing, service, ps.withoutClient(s)) })
-		case !sharing[s.User]:
-			sharing[s.User] = c.login.RefreshTokenPerUser
-			work.Go(func() { errs[i] = c.revalidate(ps.refreshing, service, s, tokens) })
-		}
-	}
-	work.Wait()
-	failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
-	if len(failed) > 0 {
-		ps.config.Logger.Warn("cannot record the revalidation of sessions; it is repeated",
-			slog.Int("sessions", len(failed)), slog.Any("error", failed[0]))
-	}
-	return len(due) - len(failed)
+	return c.revalidate(ps.refreshing, service, s, tokens)
 }
 
 // withoutClient returns the change to a session whose tokens this node cannot decrypt. It keeps them, because during a

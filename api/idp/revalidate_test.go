@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestRevalidation_RefreshesGroupsAndGainsNoRole(t *testing.T) {
@@ -106,7 +109,7 @@ func TestRevalidation_RunsOnOneNode(t *testing.T) {
 	t.Parallel()
 	b := newFixture(t).browser().logIn()
 	b.must(b.service.Log.Advance(interval))
-	due, err := b.service.ClaimDueSessions(t.Context(), 1)
+	due, err := b.service.ClaimDueSessions(t.Context(), 1, nil)
 	if err != nil || len(due) != 1 {
 		t.Fatalf("got %v, %v", due, err)
 	}
@@ -265,7 +268,7 @@ func TestRevalidation_FailedNodeCausesNoLogout(t *testing.T) {
 
 func TestRevalidation_PausesWhileResponsesAreLost(t *testing.T) {
 	t.Parallel()
-	const sessions, batch = 50, 32
+	const sessions = 50
 	f := newFixture(t)
 	for range sessions {
 		f.browser().logIn()
@@ -275,8 +278,8 @@ func TestRevalidation_PausesWhileResponsesAreLost(t *testing.T) {
 	first := f.provider.Refreshes()
 	f.revalidateLater(interval)
 	f.revalidateLater(interval)
-	if later := f.provider.Refreshes() - first; first > batch || later == 0 || later > 2 {
-		t.Errorf("got %d refreshes and then %d, want one batch and then single trials", first, later)
+	if later := f.provider.Refreshes() - first; first != 1 || later == 0 || later > 2 {
+		t.Errorf("got %d refreshes and then %d, want one and then single trials", first, later)
 	}
 	f.wantUnconfirmed(sessions)
 	f.dropResponses(false)
@@ -284,7 +287,7 @@ func TestRevalidation_PausesWhileResponsesAreLost(t *testing.T) {
 	f.revalidateLater(interval)
 	f.wantSessions(sessions)
 	if got := f.provider.Refreshes() - first; got < sessions {
-		t.Errorf("got %d refreshes after the first batch, want one for each session", got)
+		t.Errorf("got %d refreshes after the first, want one for each session", got)
 	}
 }
 
@@ -295,9 +298,47 @@ func (f *fixture) logInAs(name string) {
 	f.browser().logIn()
 }
 
+// stalledService holds back the writes for one user, as a provider does that is slow for that user.
+type stalledService struct {
+	idp.Service
+	user   string
+	resume chan struct{}
+	others atomic.Int64 // writes for other users
+}
+
+func (s *stalledService) RecordRevalidation(ctx context.Context, r contract.Revalidation) (time.Time, error) {
+	if r.User == s.user {
+		<-s.resume
+	} else {
+		s.others.Add(1)
+	}
+	return s.Service.RecordRevalidation(ctx, r)
+}
+
+func TestRevalidation_SlowUserDelaysNoOther(t *testing.T) {
+	t.Parallel()
+	const sessions, others, writesPerSession = 40, 40, 2 // each more than run at once
+	f := newFixture(t)
+	for range sessions {
+		f.logInAs("slow")
+	}
+	for i := range others {
+		f.logInAs(fmt.Sprint("user", i))
+	}
+	f.must(f.service.Log.Advance(interval))
+	service := &stalledService{Service: f.service, user: "corp.slow", resume: make(chan struct{})}
+	var pool sync.WaitGroup
+	defer pool.Wait()
+	defer close(service.resume)
+	pool.Go(func() { f.providers.RevalidateDue(t.Context(), service) })
+	testutil.Eventually(t, "the revalidation of all other users", func() bool {
+		return service.others.Load() == others*writesPerSession
+	})
+}
+
 func TestRevalidation_PausesForAllWhenSeveralUsersFail(t *testing.T) {
 	t.Parallel()
-	const users, batch = 50, 32
+	const users, untilPause = 50, 33 // 32 run at once, and one starts between the first two failures
 	f := newFixture(t)
 	for i := range users {
 		f.logInAs(fmt.Sprint("user", i))
@@ -306,8 +347,9 @@ func TestRevalidation_PausesForAllWhenSeveralUsersFail(t *testing.T) {
 	f.revalidateLater(interval)
 	first := f.provider.Refreshes()
 	f.revalidateLater(2 * interval)
-	if later := f.provider.Refreshes() - first; first > batch || later == 0 || later > 2 {
-		t.Errorf("got %d refreshes and then %d, want one batch and then a trial for each circuit", first, later)
+	if later := f.provider.Refreshes() - first; first > untilPause || later == 0 || later > 2 {
+		t.Errorf("got %d refreshes and then %d, want at most %d and then a trial for each circuit",
+			first, later, untilPause)
 	}
 }
 

@@ -25,17 +25,31 @@ const (
 	revalidationLeaseTime = time.Minute
 )
 
-// ClaimDueSessions returns up to limit sessions that their identity provider must confirm, the longest due first. For
-// the next minute it returns none at other nodes. It writes nothing while no session is due.
-func (s *RevalidationService) ClaimDueSessions(ctx context.Context, limit int) ([]contract.ProviderSession, error) {
-	if len(s.fsm.DueSessions(s.core.NowMS(), 1)) == 0 {
+// ClaimDueSessions returns up to limit sessions that their identity provider must confirm, as fsm.Machine.DueSessions
+// does. For at least half a minute it then returns none at other nodes. It writes nothing while no session is due.
+func (s *RevalidationService) ClaimDueSessions(
+	ctx context.Context, limit int, exceptUsers []string,
+) ([]contract.ProviderSession, error) {
+	if len(s.fsm.DueSessions(s.core.NowMS(), 1, nil)) == 0 {
 		return nil, nil
 	}
-	held, _, err := s.core.AcquireLease(ctx, s.nodeID(), revalidationLease, revalidationLeaseTime, nil)
-	if !held {
+	if held, err := s.holdLease(ctx); !held {
 		return nil, err
 	}
-	return s.fsm.DueSessions(s.core.NowMS(), limit), nil // includes the results of the previous holder
+	return s.fsm.DueSessions(s.core.NowMS(), limit, exceptUsers), nil // includes the results of the previous holder
+}
+
+// holdLease acquires the lease, or renews it if half of its time has passed.
+func (s *RevalidationService) holdLease(ctx context.Context) (held bool, err error) {
+	if err := s.core.CheckNotMigrating(); err != nil {
+		return false, err
+	}
+	lease := s.fsm.Lease(revalidationLease)
+	if lease.Node == s.nodeID() && lease.ExpiryMS-s.core.NowMS() > revalidationLeaseTime.Milliseconds()/2 {
+		return true, nil
+	}
+	held, _, err = s.core.AcquireLease(ctx, s.nodeID(), revalidationLease, revalidationLeaseTime, nil)
+	return held, err
 }
 
 var refusals = map[contract.Refusal]fsmpb.RevalidateSession_Refusal{
@@ -77,7 +91,7 @@ func (s *RevalidationService) ProviderSessionOf(id session.ID) *contract.Provide
 // revalidationDelay returns how long the first of the due sessions has been due.
 func (s *RevalidationService) revalidationDelay() time.Duration {
 	now := s.core.NowMS()
-	due := s.fsm.DueSessions(now, 1)
+	due := s.fsm.DueSessions(now, 1, nil)
 	if len(due) == 0 {
 		return 0
 	}
