@@ -90,7 +90,7 @@ func New(config Config, service Service) (*Server, error) {
 }
 
 // timeToAuthenticate is how long a new connection cannot be evicted. With the fewest slots for connections before AUTH,
-// a node still accepts 512 of them a second.
+// a node still admits 512 of them a second.
 const timeToAuthenticate = 500 * time.Millisecond
 
 // acceptRetryDelay is how long Serve waits after Accept fails, for example for lack of file descriptors.
@@ -102,13 +102,13 @@ func (s *Server) Serve(l net.Listener) error {
 	s.mu.Lock()
 	s.listeners = append(s.listeners, l)
 	s.mu.Unlock()
+	backlog := s.connections.NewBacklog(loginSlotsOf(s.config.MaxConnections), s.startConn)
+	defer backlog.Close()
 	for !s.draining.Load() {
 		raw, err := l.Accept()
 		switch {
 		case err == nil:
-			if limited := s.connections.Add(socket.New(raw)); limited != nil {
-				s.startConn(limited)
-			}
+			backlog.Push(socket.New(raw))
 		case s.draining.Load():
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("serve the Redis protocol: %w", err)

@@ -18,10 +18,12 @@ type connectionShares struct {
 	byApp map[string]map[*conn]struct{}
 }
 
-// newConnectionShares keeps an eighth of maxConnections, at most maxLoginSlots, for connections before AUTH. An
-// application can therefore always connect and claim its share.
+// loginSlotsOf returns how many of maxConnections are kept for connections before AUTH. An application can therefore
+// always connect and claim its share.
+func loginSlotsOf(maxConnections int) int { return min((maxConnections+7)/8, maxLoginSlots) }
+
 func newConnectionShares(maxConnections int) *connectionShares {
-	loginSlots := min((maxConnections+7)/8, maxLoginSlots)
+	loginSlots := loginSlotsOf(maxConnections)
 	return &connectionShares{max: max(1, maxConnections-loginSlots), byApp: map[string]map[*conn]struct{}{}}
 }
 

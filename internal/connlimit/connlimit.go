@@ -37,7 +37,7 @@ type Limits struct {
 	// Otherwise requests that wait in the server could take all connections. 0 means forever.
 	SlowRequest time.Duration
 	// MinAge protects a new connection from eviction, so that its client can authenticate however fast others connect.
-	// Add waits meanwhile, and further connections stay in the listen backlog. 0 means no protection.
+	// Add waits meanwhile, so further connections need a Backlog. 0 means no protection.
 	MinAge time.Duration
 	// IdleBytes bounds what connections have received without being in use, such as unfinished headers. While the sum
 	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than half of
@@ -92,7 +92,7 @@ func New(limits Limits) *Limiter {
 type Stats struct {
 	Open     int
 	Evicted  uint64 // idle connections closed to admit new ones
-	Rejected uint64 // new connections closed because all others were in use
+	Rejected uint64 // new connections closed because all others were in use, or by a Backlog
 }
 
 // Stats returns the current statistics.
@@ -183,12 +183,20 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 }
 
 func (lim *Limiter) subnetKeyOf(remote net.Addr) subnetKey {
-	tcp, ok := remote.(*net.TCPAddr)
-	if !ok {
+	address := addressOf(remote)
+	if !address.IsValid() {
 		return subnetKey{}
 	}
-	address := tcp.AddrPort().Addr().Unmap().WithZone("")
 	return subnetKey{clientnet.Subnet(address), lim.limits.Trusted != nil && lim.limits.Trusted(address)}
+}
+
+// addressOf returns an invalid address unless remote is that of a TCP connection.
+func addressOf(remote net.Addr) netip.Addr {
+	tcp, ok := remote.(*net.TCPAddr)
+	if !ok {
+		return netip.Addr{}
+	}
+	return tcp.AddrPort().Addr().Unmap().WithZone("")
 }
 
 // admit registers c and returns the connection evicted for it, if any.
