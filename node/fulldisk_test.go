@@ -140,7 +140,7 @@ func TestFullDisk_EachApplicationHasShareOfReserve(t *testing.T) {
 	if err := execOne(t, other, "set", "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	free.Store(15 << 20)
+	free.Store(60 << 20)
 	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
 
 	deleted := 0
@@ -188,7 +188,7 @@ func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 	}
 	flooder, other := connect("shop"), connect("blog")
 	err := errors.Join(saveTimestamp(flooder), saveTimestamp(other))
-	free.Store(15 << 20)
+	free.Store(60 << 20)
 	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
 
 	for err == nil && saves < savesPerRound*maxRounds {
@@ -203,6 +203,42 @@ func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 	if err := saveTimestamp(other); err != nil {
 		t.Errorf("the touch of another application: %v", err)
 	}
+}
+
+// The disks of the quorum count, not that of the node which takes the request, nor the fullest one.
+func TestFullDisk_SharesShrinkWithFreeSpace(t *testing.T) {
+	t.Parallel()
+	var free [3]atomic.Uint64
+	setFree := func(mib ...uint64) {
+		for i := range free {
+			free[i].Store(mib[i] << 20)
+		}
+	}
+	setFree(1024, 1024, 1024)
+	c := startCluster(t, 3, func(i int, config *node.Config) { config.Cluster.Faults.FreeBytes = free[i].Load })
+	flooder, other := c.namedApplication(t, "shop")(0), c.namedApplication(t, "blog")(0)
+	publish := func(conn contract.Keyspace, bytes int) error {
+		return execOne(t, conn, "publish", "channel", strings.Repeat("x", bytes))
+	}
+	awaitRejection := func(conn contract.Keyspace) {
+		t.Helper()
+		testutil.Eventually(t, "a rejected message", func() bool { return errors.Is(publish(conn, 1), contract.ErrNoSpace) })
+	}
+	setFree(1024, 60, 2)
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
+	for range 40 {
+		if err := publish(flooder, 50_000); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	setFree(1024, 10, 2) // a share has 1 MiB
+	awaitRejection(flooder)
+	if err := publish(other, 1); err != nil {
+		t.Errorf("another application: %v", err)
+	}
+	setFree(1024, 4, 2)
+	awaitRejection(other)
 }
 
 func execOne(t *testing.T, conn contract.Keyspace, name string, args ...string) error {

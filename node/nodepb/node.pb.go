@@ -507,6 +507,7 @@ type FullDisks struct {
 	// Names of the voters whose disks are nearly full. Empty as long as a quorum of voters has space.
 	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	SnapshotIndex uint64   `protobuf:"varint,2,opt,name=snapshot_index,json=snapshotIndex,proto3" json:"snapshot_index,omitempty"` // the lowest among the newest snapshots of those voters
+	FreeBytes     uint64   `protobuf:"varint,3,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`             // the most that each voter of some quorum has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -551,6 +552,13 @@ func (x *FullDisks) GetNames() []string {
 func (x *FullDisks) GetSnapshotIndex() uint64 {
 	if x != nil {
 		return x.SnapshotIndex
+	}
+	return 0
+}
+
+func (x *FullDisks) GetFreeBytes() uint64 {
+	if x != nil {
+		return x.FreeBytes
 	}
 	return 0
 }
@@ -939,10 +947,12 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\x12failures_tolerated\x18\b \x01(\rR\x11failuresTolerated\x12A\n" +
 	"\n" +
 	"full_disks\x18\t \x01(\v2\x1d.hydrastore.node.v1.FullDisksH\x00R\tfullDisks\x88\x01\x01B\r\n" +
-	"\v_full_disks\"H\n" +
+	"\v_full_disks\"g\n" +
 	"\tFullDisks\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12%\n" +
-	"\x0esnapshot_index\x18\x02 \x01(\x04R\rsnapshotIndex\"\xbd\x02\n" +
+	"\x0esnapshot_index\x18\x02 \x01(\x04R\rsnapshotIndex\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\x03 \x01(\x04R\tfreeBytes\"\xbd\x02\n" +
 	"\x11HeartbeatResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x17\n" +
 	"\awall_us\x18\x02 \x01(\x12R\x06wallUs\x12#\n" +

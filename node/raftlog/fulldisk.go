@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ const fullDiskRetryAfter = 10 * time.Second
 // responds and has space. The result is nil if too few voters respond to decide.
 func (l *Log) fullDisks(members []cluster.Member) *nodepb.FullDisks {
 	var voters, withSpace int
+	var free []uint64 // of the nearly full voters
 	full := &nodepb.FullDisks{SnapshotIndex: math.MaxUint64}
 	now := l.config.Clock.Monotonic()
 	for _, m := range members {
@@ -31,13 +33,13 @@ func (l *Log) fullDisks(members []cluster.Member) *nodepb.FullDisks {
 		voters++
 		disk, responds := l.peers.disk(m.ID, now)
 		if m.Self {
-			disk = diskState{nearlyFull: l.cluster.CheckDiskSpace() != nil, snapshotIndex: l.cluster.NewestSnapshotIndex()}
-			responds = true
+			disk, responds = l.ownDisk(), true
 		}
 		switch {
 		case !responds:
 		case disk.nearlyFull:
 			full.Names = append(full.Names, m.Name)
+			free = append(free, disk.freeBytes)
 			full.SnapshotIndex = min(full.SnapshotIndex, disk.snapshotIndex)
 		default:
 			withSpace++
@@ -47,9 +49,20 @@ func (l *Log) fullDisks(members []cluster.Member) *nodepb.FullDisks {
 	case withSpace >= quorum:
 		return &nodepb.FullDisks{}
 	case withSpace+len(full.Names) >= quorum:
+		slices.Sort(free)
+		dispensable := withSpace + len(free) - quorum
+		full.FreeBytes = free[dispensable]
 		return full
 	}
 	return nil
+}
+
+func (l *Log) ownDisk() diskState {
+	disk := diskState{nearlyFull: l.cluster.CheckDiskSpace() != nil, snapshotIndex: l.cluster.NewestSnapshotIndex()}
+	if free := l.cluster.DiskFree(); free != nil {
+		disk.freeBytes = *free
+	}
+	return disk
 }
 
 // recordFullDisks adopts the leader's decision. Without one, the previous decision stays in force.
@@ -80,13 +93,30 @@ func (l *Log) checkQuorumHasSpace() error {
 	return err
 }
 
-// reserveShareBytes is what one flow may append through one node between two snapshots of the nearly full nodes. It is
-// just enough to cause the next snapshot, and holds about 50,000 logouts.
-const reserveShareBytes = cluster.NearlyFullSnapshotBytes
+const (
+	// maxReserveShareBytes is just enough to cause the next snapshot, and holds about 50,000 logouts.
+	maxReserveShareBytes = cluster.NearlyFullSnapshotBytes
+	// ownReserveBytes of the free space are left for the nodes' own entries.
+	ownReserveBytes = 4 << 20
+	// reserveSharePart of the other free space is a share. That is above the maximum while a snapshot can fit.
+	reserveSharePart = 6
+)
+
+// reserveShareBytes returns what one flow may append through one node between two snapshots of the nearly full nodes. A
+// command takes more on disk than its size, and a caller has several flows at each node. So the share shrinks with the
+// measured free space, as in fairqueue.MayTakeSlot, and no number of flows can use that up.
+func (l *Log) reserveShareBytes() int64 {
+	free := l.ownDisk().freeBytes
+	if decision := l.lastFullDisks.Load(); decision != nil {
+		free = decision.FreeBytes
+	}
+	shared := free - min(free, ownReserveBytes)
+	return int64(min(shared/reserveSharePart, maxReserveShareBytes))
+}
 
 // TakeShare implements core.Log. Flows have shares only while no quorum has disk space.
 func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
-	return l.checkQuorumHasSpace() == nil || l.reserveShares.Take(f, bytes, reserveShareBytes)
+	return l.checkQuorumHasSpace() == nil || l.reserveShares.Take(f, bytes, l.reserveShareBytes())
 }
 
 // submitToReserve is Submit while no quorum has disk space; full is the reason. It rejects commands that add data. The
@@ -96,7 +126,7 @@ func (l *Log) submitToReserve(ctx context.Context, c *fsmpb.Command, full error)
 		return nil, 0, errNoSpace("nothing new can be stored: %v; reads and deletions still work", full)
 	}
 	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
-	if !l.reserveShares.Take(flow, bytes, reserveShareBytes) {
+	if !l.reserveShares.Take(flow, bytes, l.reserveShareBytes()) {
 		return nil, 0, errNoSpace("the caller's recent writes fill its share of the disks' reserve: %v", full)
 	}
 	result, index, err := l.submit(ctx, c)

@@ -25,6 +25,7 @@ type peerState struct {
 // diskState is what the leader needs to decide whether the cluster accepts new data.
 type diskState struct {
 	nearlyFull    bool
+	freeBytes     uint64 // valid if nearlyFull
 	snapshotIndex uint64 // of the newest snapshot
 }
 
@@ -35,7 +36,7 @@ func (p *peerTracker) recordReply(id string, r *nodepb.HeartbeatResponse, at tim
 	defer p.mu.Unlock()
 	p.last[id] = peerState{
 		applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, at: at,
-		disk: diskState{nearlyFull: r.DiskNearlyFull, snapshotIndex: r.SnapshotIndex},
+		disk: diskState{nearlyFull: r.DiskNearlyFull, freeBytes: r.GetDiskFree(), snapshotIndex: r.SnapshotIndex},
 	}
 }
 
