@@ -93,6 +93,10 @@ func New(config Config, service Service) (*Server, error) {
 // a node still admits 512 of them a second.
 const timeToAuthenticate = 500 * time.Millisecond
 
+// maxBacklog is how many accepted connections may wait for a slot. It is the default listen backlog of Linux, so a flood
+// makes the node close only connections for which the kernel would have had no room either.
+const maxBacklog = 4096
+
 // acceptRetryDelay is how long Serve waits after Accept fails, for example for lack of file descriptors.
 const acceptRetryDelay = 50 * time.Millisecond
 
@@ -102,7 +106,7 @@ func (s *Server) Serve(l net.Listener) error {
 	s.mu.Lock()
 	s.listeners = append(s.listeners, l)
 	s.mu.Unlock()
-	backlog := s.connections.NewBacklog(loginSlotsOf(s.config.MaxConnections), s.startConn)
+	backlog := s.connections.NewBacklog(min(s.config.MaxConnections, maxBacklog), s.startConn)
 	defer backlog.Close()
 	for !s.draining.Load() {
 		raw, err := l.Accept()

@@ -18,12 +18,10 @@ type connectionShares struct {
 	byApp map[string]map[*conn]struct{}
 }
 
-// loginSlotsOf returns how many of maxConnections are kept for connections before AUTH. An application can therefore
-// always connect and claim its share.
-func loginSlotsOf(maxConnections int) int { return min((maxConnections+7)/8, maxLoginSlots) }
-
+// newConnectionShares keeps an eighth of maxConnections, at most maxLoginSlots, for connections before AUTH. An
+// application can therefore always connect and claim its share.
 func newConnectionShares(maxConnections int) *connectionShares {
-	loginSlots := loginSlotsOf(maxConnections)
+	loginSlots := min((maxConnections+7)/8, maxLoginSlots)
 	return &connectionShares{max: max(1, maxConnections-loginSlots), byApp: map[string]map[*conn]struct{}{}}
 }
 

@@ -18,13 +18,14 @@ func capConnectionsToOpenFileLimit(wanted, fileLimit int) int {
 }
 
 // maxConnections returns api.max_connections, capped by memory and the open file limit. The Redis listener has the same
-// limit, and the Sentinel listener at most that.
+// limit. The Sentinel listener and the connections that wait for the Redis listener each have at most that.
 func (s *Server) maxConnections(c config.Config) int {
-	wanted, ports := c.API.MaxConnections, 1
-	for _, address := range []string{c.Protocols.RedisListen, c.Protocols.SentinelListen} {
-		if address != "" {
-			ports++
-		}
+	wanted, pools := c.API.MaxConnections, 1
+	if c.Protocols.RedisListen != "" {
+		pools += 2
+	}
+	if c.Protocols.SentinelListen != "" {
+		pools++
 	}
 	if fit := s.memory.connectionLimit(); fit < wanted {
 		s.log.Info("the node's memory allows fewer connections than api.max_connections", slog.Int("connections", fit))
@@ -34,10 +35,10 @@ func (s *Server) maxConnections(c config.Config) int {
 	if !known {
 		return wanted
 	}
-	limit := capConnectionsToOpenFileLimit(wanted, files/ports)
+	limit := capConnectionsToOpenFileLimit(wanted, files/pools)
 	if limit < wanted {
 		s.log.Warn(fmt.Sprintf("api.max_connections is %d, but only %d are accepted because the open file limit is %d: "+
-			"raise it to %d (ulimit -n, or LimitNOFILE in systemd)", wanted, limit, files, ports*(wanted+reservedFiles)),
+			"raise it to %d (ulimit -n, or LimitNOFILE in systemd)", wanted, limit, files, pools*(wanted+reservedFiles)),
 			slog.String("part", "api"))
 	}
 	return limit
