@@ -169,7 +169,8 @@ func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 	free.Store(1 << 30)
 	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
 	connect := func(name string) contract.Keyspace {
-		app, err := c.nodes[0].CreateApplication(t.Context(), operator, session.Application{Name: name, Framework: "express"})
+		settings := session.Application{Name: name, Framework: "express"}
+		app, err := c.nodes[0].CreateApplication(t.Context(), operator, settings)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -31,8 +31,8 @@ type Backlog struct {
 	closed       bool
 }
 
-// NewBacklog returns a Backlog for size connections, at least 1. Its goroutine calls serve with each connection that the
-// Limiter admits, so serve must not block. The caller must call Close.
+// NewBacklog returns a Backlog for size connections, at least 1. Its goroutine calls serve with each connection that
+// the Limiter admits, so serve must not block. The caller must call Close.
 func (lim *Limiter) NewBacklog(size int, serve func(*Conn)) *Backlog {
 	b := &Backlog{limiter: lim, size: size, done: make(chan struct{})}
 	b.changed.L = &b.mu
