@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/segment"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 )
@@ -124,7 +126,9 @@ func openWAL(cfg Config) (*wal.WAL, error) {
 	if err := repairWAL(path); err != nil {
 		return nil, fmt.Errorf("repair log in %s: %w", path, err)
 	}
-	log, err := wal.Open(path, wal.WithLogger(newHCLogAdapter(cfg.Logger)), wal.WithSegmentSize(cfg.SegmentBytes))
+	segments := segment.NewFiler(path, walFiles{fs.New(), cfg.measureFreeBytes})
+	log, err := wal.Open(path,
+		wal.WithLogger(newHCLogAdapter(cfg.Logger)), wal.WithSegmentSize(cfg.SegmentBytes), wal.WithSegmentFiler(segments))
 	if err != nil {
 		return nil, fmt.Errorf("open log in %s: %w", path, err)
 	}

@@ -42,14 +42,15 @@ type spaceMeter struct {
 	nearlyFull      atomic.Bool  // at the last measurement
 }
 
+func (c Config) measureFreeBytes() (n uint64, known bool) {
+	if c.FreeBytes != nil {
+		return c.FreeBytes(), true
+	}
+	return FreeBytes(c.Dir)
+}
+
 func newSpaceMeter(cfg Config) *spaceMeter {
-	m := &spaceMeter{
-		freeBytes:    func() (uint64, bool) { return FreeBytes(cfg.Dir) },
-		reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes,
-	}
-	if cfg.FreeBytes != nil {
-		m.freeBytes = func() (uint64, bool) { return cfg.FreeBytes(), true }
-	}
+	m := &spaceMeter{freeBytes: cfg.measureFreeBytes, reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes}
 	if cfg.LogStore == LogStoreWAL {
 		// A segment is allocated at once. One may take the disk into the reserve, and the next may be due during a snapshot.
 		m.reserveBytes += 2 * uint64(cfg.SegmentBytes)

@@ -2,6 +2,8 @@ package storage_test
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -82,6 +84,35 @@ func TestSpace_SnapshotLeavesSpaceForLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestSpace_SegmentsAreNotPreallocatedFromReserve(t *testing.T) {
+	t.Parallel()
+	for free, wantPreallocated := range map[uint64]bool{60 << 20: false, 1 << 30: true} {
+		cfg := config(t, storage.LogStoreWAL)
+		cfg.SegmentBytes, cfg.FreeBytes = 64<<10, func() uint64 { return free }
+		closeStore(t, open(t, cfg))
+		files, _ := filepath.Glob(filepath.Join(cfg.Dir, "wal", "*.wal"))
+		if len(files) != 1 {
+			t.Fatalf("got the segments %q, want one", files)
+		}
+		if info, err := os.Stat(files[0]); err != nil || (info.Size() >= int64(cfg.SegmentBytes)) != wantPreallocated {
+			t.Errorf("%d bytes are free: got %+v, %v; want preallocated: %t", free, info, err, wantPreallocated)
+		}
+
+		const last = 100 // in two segments
+		for index := uint64(1); index < last; index += 2 {
+			s := open(t, cfg)
+			store(t, s, filler(index))
+			closeStore(t, s)
+		}
+		s := open(t, cfg)
+		for index := uint64(1); index <= last; index++ {
+			if err := s.LogStore().GetLog(index, new(raft.Log)); err != nil {
+				t.Fatalf("%d bytes are free: entry %d: %v", free, index, err)
+			}
+		}
+	}
 }
 
 func TestSpace_NearlyFullDiskCompactsEarly(t *testing.T) {
