@@ -2,6 +2,7 @@ package batching
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -20,15 +21,17 @@ type Batch struct {
 type batchPart struct {
 	group string
 	cost  time.Duration
+	work  time.Duration // the part of cost that the callers have declared
 }
 
 func (b *Batch) add(p *pendingCommand) {
 	b.commands = append(b.commands, p)
 	if i := b.indexOf(p.flow.Group); i >= 0 {
 		b.groups[i].cost += p.load().Cost()
+		b.groups[i].work += p.work
 		return
 	}
-	b.groups = append(b.groups, batchPart{group: p.flow.Group, cost: p.load().Cost()})
+	b.groups = append(b.groups, batchPart{group: p.flow.Group, cost: p.load().Cost(), work: p.work})
 }
 
 func (b *Batch) indexOf(group string) int {
@@ -52,6 +55,17 @@ func (b *Batch) costOf(group string) time.Duration {
 // Group returns the group of flows that has the largest part in the batch. The leader charges the batch to it.
 func (b *Batch) Group() string {
 	return slices.MaxFunc(b.groups, func(x, y batchPart) int { return cmp.Compare(x.cost, y.cost) }).group
+}
+
+// WorkByGroup iterates over the groups of flows in the batch, with their declared work.
+func (b *Batch) WorkByGroup() iter.Seq2[string, time.Duration] {
+	return func(yield func(string, time.Duration) bool) {
+		for _, part := range b.groups {
+			if !yield(part.group, part.work) {
+				return
+			}
+		}
+	}
 }
 
 // HasWaiters reports whether any caller is still waiting for an unsent command.

@@ -35,12 +35,14 @@ type CommandOutbox struct {
 	mu        sync.Mutex
 	scheduler scheduler
 	closed    bool
-	idle      *sync.Cond // signaled when a batch finishes
+	idle      *sync.Cond // signaled when a batch finishes or a hold ends
 }
 
 // New returns a CommandOutbox.
 func New(c Config) *CommandOutbox {
-	o := &CommandOutbox{config: c, scheduler: scheduler{limits: c.Limits, inFlight: map[string]groupFlight{}}}
+	o := &CommandOutbox{
+		config: c, scheduler: scheduler{limits: c.Limits, inFlight: map[string]groupFlight{}, held: map[string]bool{}},
+	}
 	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
 	o.idle = sync.NewCond(&o.mu)
 	return o
@@ -138,6 +140,20 @@ func (o *CommandOutbox) runBatch(b *Batch) {
 	o.idle.Broadcast()
 }
 
+// Hold keeps the commands of a group of flows queued until release is called. Holds of one group must not overlap.
+func (o *CommandOutbox) Hold(group string) (release func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.scheduler.held[group] = true
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.scheduler.held, group)
+		o.startBatchesLocked()
+		o.idle.Broadcast()
+	}
+}
+
 // Backlog returns the number of batches in flight and of queued commands.
 func (o *CommandOutbox) Backlog() (batches, commands int) {
 	o.mu.Lock()
@@ -156,8 +172,8 @@ func (o *CommandOutbox) Close(ctx context.Context) (finished bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.closed = true
-	for o.scheduler.batches > 0 && ctx.Err() == nil { // commands are queued only while batches are in flight
+	for !o.scheduler.isIdle() && ctx.Err() == nil {
 		o.idle.Wait()
 	}
-	return o.scheduler.batches == 0
+	return o.scheduler.isIdle()
 }

@@ -24,6 +24,7 @@ type scheduler struct {
 
 	batches   int                    // in flight
 	inFlight  map[string]groupFlight // by group; no zero values
+	held      map[string]bool        // groups whose commands stay queued; see CommandOutbox.Hold
 	roundTrip time.Duration          // of the latest batch; 0 = unknown
 }
 
@@ -83,6 +84,9 @@ func (s *scheduler) startBatch() *Batch {
 	b := &Batch{started: time.Now()}
 	free := s.limits.BatchesInFlight - s.batches
 	mayJoin := func(group string) bool {
+		if s.held[group] {
+			return false
+		}
 		if free > 1 && len(b.groups) > 0 && b.groups[0].group != group {
 			return false
 		}
@@ -114,6 +118,9 @@ func (s *scheduler) startBatch() *Batch {
 	}
 	return b
 }
+
+// isIdle reports whether no command is queued or in flight.
+func (s *scheduler) isIdle() bool { return s.batches == 0 && s.queue.Len() == 0 }
 
 // finishBatch ends the flight of a batch.
 func (s *scheduler) finishBatch(b *Batch) {

@@ -88,9 +88,10 @@ type FlowController = flowController
 // NewFlowController exposes newFlowController.
 var NewFlowController = newFlowController
 
-// Charge and Wait expose its methods.
-func (f *flowController) Charge(ctx context.Context, items []*batchSubmission) { f.charge(ctx, items) }
-func (f *flowController) Wait()                                                { f.wait() }
+// ChargeEntry exposes chargeEntry.
+func (f *flowController) ChargeEntry(ctx context.Context, items []*batchSubmission) {
+	f.chargeEntry(ctx, items)
+}
 
 // Tracker exposes the tracking of this node's batches.
 type Tracker = batchAttemptTracker

@@ -45,7 +45,7 @@ func (l *simulatedLeader) write(ctx context.Context, group string, work time.Dur
 		entry = l.inbox.Take()
 	}
 	held = time.Since(submitted)
-	l.flow.Charge(ctx, entry)
+	l.flow.ChargeEntry(ctx, entry)
 
 	lag := max(0, time.Until(l.followerAt)) + work*l.slowdown
 	l.followerAt = time.Now().Add(lag)

@@ -109,7 +109,7 @@ func (l *leader) commitInitialLeaderTime(ctx context.Context, epoch uint64) bool
 // would gain nothing, because Raft sends a follower one message at a time. At most two entries are unapplied.
 func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 	flow := newFlowController(l.log.inbox, l.log.config.RequestTimeout, l.log.awaitFollowers)
-	defer flow.wait()
+	defer flow.Wait()
 	var previous <-chan struct{}
 	for ctx.Err() == nil {
 		items := l.log.inbox.takeBatchesForNextEntry()
@@ -122,7 +122,7 @@ func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 		default:
 		}
 		finished := l.proposeEntry(epoch, items)
-		flow.charge(ctx, items)
+		flow.chargeEntry(ctx, items)
 		if previous != nil {
 			awaitEither(ctx, previous, nil)
 		}

@@ -42,6 +42,7 @@ func (w *pendingWrite) canFollow(h *logHead) bool {
 
 // deliverBatch appends one batch. It returns when each command has a result or was withdrawn by its caller.
 func (l *Log) deliverBatch(b *batching.Batch) {
+	defer l.chargeFlows(b)
 	l.pacer.wait(l.ctx, l.applied.Load())
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		err := l.appendBatch(b, 0)

@@ -277,11 +277,13 @@ func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string, r
 }
 
 func (l *Log) applyEntries(ctx context.Context, ids []string) error {
+	lag := newLagReporter(l.store)
+	defer lag.release(l.ctx)
 	for len(ids) > 0 {
 		group := ids[:min(len(ids), entriesPerRead)]
 		entries, err := l.loadEntries(ctx, group)
 		for i, e := range entries {
-			if err := l.applyEntry(group[i], e); err != nil {
+			if err := lag.apply(ctx, func() error { return l.applyEntry(group[i], e) }); err != nil {
 				return err
 			}
 		}

@@ -121,7 +121,8 @@ func (l *Log) reencryptOldKeyRecords(ctx context.Context, keyChange uint64) erro
 // reencryptRecord rewrites a record other than the head with the current key. That changes the record's version, so
 // compaction's conditional delete misses a rewritten entry, and sweepOrphanRecords deletes it instead.
 func (l *Log) reencryptRecord(ctx context.Context, r Record) error {
-	if kind, _, _ := strings.Cut(r.Name, "/"); kind != "entry" && kind != "part" && kind != priorityName {
+	kind, _, _ := strings.Cut(r.Name, "/")
+	if kind != "entry" && kind != "part" && kind != priorityName && kind != lagName {
 		return nil
 	}
 	if encryption.KeyID(r.Value) == l.config.Keys.ID() {

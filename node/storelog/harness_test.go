@@ -27,6 +27,8 @@ type serverRecord struct {
 	*storelog.Log
 	machine *fsm.Machine
 	seeds   atomic.Int64 // how often the hook has run
+	// applyTime is added to each entry, as on a slow machine. It must not change while the server applies entries.
+	applyTime time.Duration
 }
 
 // start starts a server over a store. change may be nil.
@@ -65,7 +67,7 @@ func newServer(t *testing.T, store storelog.Store, change func(*storelog.Config)
 		},
 	)
 	s.Log = storelog.New(c, s.machine, storelog.Hooks{
-		Applied: func(*fsm.ApplyResult) {}, Restored: func() {}, Snapshot: func(uint64) {},
+		Applied: func(*fsm.ApplyResult) { time.Sleep(s.applyTime) }, Restored: func() {}, Snapshot: func(uint64) {},
 		Seed: func(ctx context.Context) { s.seeds.Add(1); <-ctx.Done() },
 	})
 	t.Cleanup(func() {

@@ -97,18 +97,19 @@ type Hooks struct {
 
 // Log is one server's handle on the shared log. Its methods are safe for concurrent use.
 type Log struct {
-	config  Config
-	store   Store
-	hooks   Hooks
-	logger  *slog.Logger
-	metrics *metrics
-	self    serverRecord
-	process string // random at each start
-	machine *fsm.Machine
-	clock   *storeClock
-	outbox  *batching.CommandOutbox
-	pacer   *entryPacer // used by deliverBatch, which runs for one batch at a time
-	rounds  *batching.QueryCoalescer[uint64]
+	config      Config
+	store       Store
+	hooks       Hooks
+	logger      *slog.Logger
+	metrics     *metrics
+	self        serverRecord
+	process     string // random at each start
+	machine     *fsm.Machine
+	clock       *storeClock
+	outbox      *batching.CommandOutbox
+	pacer       *entryPacer           // used by deliverBatch, which runs for one batch at a time
+	flowControl *batching.FlowControl // likewise
+	rounds      *batching.QueryCoalescer[uint64]
 
 	writing  sync.Mutex   // held while changing the head; lock before applying
 	number   uint64       // of the last batch; guarded by writing
@@ -156,7 +157,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 		clock: &storeClock{monotonic: c.Monotonic}, pacer: newEntryPacer(), reseed: make(chan struct{}, 1),
 	}
 	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.onDecryptionFailure}
-	l.priority.store = l.store
+	l.priority.claim = claim{store: l.store, name: priorityName}
 	if c.Keys.Enabled() {
 		l.self.Key = c.Keys.ID()
 	}
@@ -166,6 +167,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 		Limits: c.Limits, Validate: m.ValidateCommand, Deliver: l.deliverBatch,
 		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, m) },
 	})
+	l.flowControl = batching.NewFlowControl(c.RequestTimeout, l.outbox.Hold)
 	l.rounds = batching.NewQueryCoalescer(batching.CoalescerConfig[uint64]{
 		MaxWaiting: c.WaitingReads, MaxInFlight: 1, Query: l.catchUpForLinearizableReads,
 	})
@@ -181,7 +183,9 @@ func (l *Log) Start(context.Context) error {
 
 // Close rejects new writes, completes those in flight and stops. ctx bounds the graceful part. The store stays open.
 func (l *Log) Close(ctx context.Context) error {
-	if !l.outbox.Close(ctx) {
+	if l.outbox.Close(ctx) {
+		defer l.flowControl.Wait() // not otherwise, because a batch in flight may still begin a hold
+	} else {
 		l.logger.Warn("stopping with writes in flight; their callers get an unknown outcome")
 	}
 	defer context.AfterFunc(ctx, l.cancel)() // a catch-up in progress blocks the next steps

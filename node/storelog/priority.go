@@ -8,7 +8,7 @@ import (
 
 // A server that loses a compare-and-set needs a read and a swap to try again, and the winner only another swap. So a
 // busy server would starve one that is a little further from the store. The loser therefore creates the priority
-// record, and the others pause until it is gone. The record affects only fairness, so errors of the store are ignored.
+// record, and the others pause until it is gone.
 
 const (
 	priorityName = "priority"
@@ -26,13 +26,12 @@ const (
 
 // headPriority is this server's part in the priority protocol. The caller holds Log.writing from begin to end.
 type headPriority struct {
-	store Store
+	claim claim
 
 	changes   int       // of the head since checkedAt
 	checkedAt time.Time // of the last look for a claim
 
 	claimAt time.Time // from when a lost compare-and-set leads to a claim
-	version string    // of this server's claim; "" = none
 }
 
 // begin precedes a change of the head. From time to time, it waits for the end of another server's claim. It does so
@@ -53,41 +52,17 @@ func (p *headPriority) lost(ctx context.Context) {
 		return
 	}
 	p.end(ctx)
-	version, err := p.store.Put(ctx, priorityName, []byte{1}, "", IgnoreMemoryLimit)
-	switch {
+	switch err := p.claim.create(ctx); {
 	case err == nil:
-		p.version, p.claimAt = version, time.Now().Add(reclaimAfter)
+		p.claimAt = time.Now().Add(reclaimAfter)
 	case errors.Is(err, ErrChanged):
 		p.awaitNoClaim(ctx)
 	}
 }
 
 // end releases this server's claim, if it has one.
-func (p *headPriority) end(ctx context.Context) {
-	if p.version != "" {
-		_ = p.store.Delete(ctx, priorityName, p.version)
-		p.version = ""
-	}
-}
+func (p *headPriority) end(ctx context.Context) { p.claim.release(ctx) }
 
-// awaitNoClaim waits for up to maxPriorityWait until the priority record does not exist.
 func (p *headPriority) awaitNoClaim(ctx context.Context) {
-	first := p.readClaim(ctx)
-	deadline := time.Now().Add(maxPriorityWait)
-	for current := first; current != ""; current = p.readClaim(ctx) {
-		if time.Now().After(deadline) {
-			_ = p.store.Delete(ctx, priorityName, first) // fails if it is a later claim
-			return
-		}
-		sleep(ctx, retryMin)
-	}
-}
-
-// readClaim returns the version of the priority record, or "" if it does not exist or cannot be read.
-func (p *headPriority) readClaim(ctx context.Context) string {
-	records, _, err := p.store.Get(ctx, priorityName)
-	if err != nil || ctx.Err() != nil {
-		return ""
-	}
-	return records[0].Version
+	p.claim.awaitAbsence(ctx, maxPriorityWait, retryMin)
 }

@@ -1,0 +1,54 @@
+package storelog
+
+import (
+	"context"
+	"time"
+)
+
+// claim is a record with which one server asks the others to pause. It affects only fairness, so its methods ignore
+// errors of the store. It is not safe for concurrent use, except for awaitAbsence.
+type claim struct {
+	store   Store
+	name    string
+	version string // of this server's record; "" = none
+}
+
+// create returns ErrChanged if the record exists.
+func (c *claim) create(ctx context.Context) error {
+	version, err := c.store.Put(ctx, c.name, []byte{1}, "", IgnoreMemoryLimit)
+	if err == nil {
+		c.version = version
+	}
+	return err
+}
+
+// release deletes this server's record, if it has one.
+func (c *claim) release(ctx context.Context) {
+	if c.version != "" {
+		_ = c.store.Delete(ctx, c.name, c.version)
+		c.version = ""
+	}
+}
+
+// awaitAbsence waits until the record does not exist, or ctx is done. After limit, it deletes the record, because its
+// server may have failed.
+func (c *claim) awaitAbsence(ctx context.Context, limit, poll time.Duration) {
+	first := c.read(ctx)
+	deadline := time.Now().Add(limit)
+	for current := first; current != ""; current = c.read(ctx) {
+		if time.Now().After(deadline) {
+			_ = c.store.Delete(ctx, c.name, first) // fails if it is a later claim
+			return
+		}
+		sleep(ctx, poll)
+	}
+}
+
+// read returns the version of the record, or "" if it does not exist or cannot be read.
+func (c *claim) read(ctx context.Context) string {
+	records, _, err := c.store.Get(ctx, c.name)
+	if err != nil || ctx.Err() != nil {
+		return ""
+	}
+	return records[0].Version
+}

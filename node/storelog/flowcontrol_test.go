@@ -1,0 +1,83 @@
+package storelog_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
+)
+
+// writeExpensively submits logins that declare 10 ms of work each, for d of simulated time.
+func (s *serverRecord) writeExpensively(t *testing.T, d time.Duration) (written int) {
+	t.Helper()
+	ctx := batching.WithWork(t.Context(), 10*time.Millisecond)
+	for end := time.Now().Add(d); time.Now().Before(end); written++ {
+		if _, _, err := s.Submit(ctx, login(named("user", written), "web")); err != nil {
+			t.Error(err)
+			break
+		}
+	}
+	return written
+}
+
+func TestFlowControl_ExpensiveWritesWaitForLaggingServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		writer := start(t, store, nil)
+		writer.submit(t, policy("web"))
+		slow := newServer(t, store, func(c *storelog.Config) { c.RequestTimeout = time.Hour })
+		slow.confirm(t)
+		slow.applyTime = 4 * time.Millisecond // the writer can append an entry every millisecond
+		var longestRead time.Duration
+		var reader sync.WaitGroup
+		reader.Go(func() {
+			for end := time.Now().Add(10 * time.Second); time.Now().Before(end); {
+				began := time.Now()
+				if _, _, err := slow.ConfirmRead(t.Context()); err != nil {
+					t.Error(err)
+				}
+				longestRead = max(longestRead, time.Since(began))
+				time.Sleep(time.Millisecond)
+			}
+		})
+		written := writer.writeExpensively(t, 10*time.Second)
+		reader.Wait()
+		if longestRead > time.Second || written < 500 {
+			t.Errorf("during %d writes, a read at the slow server took %v of simulated time", written, longestRead)
+		}
+	})
+}
+
+func TestFlowControl_LagHoldsOnlyExpensiveGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		writer := start(t, store, nil)
+		writer.submit(t, policy("web"))
+		if _, err := store.Put(t.Context(), "lag", []byte{1}, ""); err != nil {
+			t.Fatal(err)
+		}
+		var written int
+		var expensive sync.WaitGroup
+		expensive.Go(func() { written = writer.writeExpensively(t, 2*time.Second) })
+		time.Sleep(100 * time.Millisecond)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		logout := &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{}}}
+		if _, index, err := writer.Submit(ctx, logout); err != nil || index > 10 {
+			t.Errorf("another group's write: index %d, %v; want it right after the first 50 ms of work", index, err)
+		}
+		expensive.Wait()
+		if written < 500 {
+			t.Errorf("got %d writes, want the full rate once the record of the failed server is deleted", written)
+		}
+	})
+}
