@@ -93,8 +93,8 @@ func New(config Config, service Service) (*Server, error) {
 // a node still admits 512 of them a second.
 const timeToAuthenticate = 500 * time.Millisecond
 
-// maxBacklog is how many accepted connections may wait for a slot. It is the default listen backlog of Linux, so a
-// flood makes the node close only connections for which the kernel would have had no room either.
+// maxBacklog is how many accepted connections may wait for a slot. It is the default listen backlog of Linux. With
+// much less, a small flood would get the connections of its neighbours closed, instead of delayed.
 const maxBacklog = 4096
 
 // acceptRetryDelay is how long Serve waits after Accept fails, for example for lack of file descriptors.

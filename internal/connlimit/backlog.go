@@ -23,12 +23,9 @@ type Backlog struct {
 	done    chan struct{} // closed when the goroutine has ended
 
 	mu      sync.Mutex
-	changed sync.Cond
+	changed sync.Cond // signaled by Push and Close
 	waiting fairqueue.Queue[netip.Addr, net.Conn]
-	// floodedUntil is in the future while connections are being evicted. Clients that authenticate cause no eviction,
-	// however many arrive at once.
-	floodedUntil time.Time
-	closed       bool
+	closed  bool
 }
 
 // NewBacklog returns a Backlog for size connections, at least 1. Its goroutine calls serve with each connection that
@@ -40,18 +37,14 @@ func (lim *Limiter) NewBacklog(size int, serve func(*Conn)) *Backlog {
 	return b
 }
 
-// Push takes ownership of raw. If the Backlog is full during a flood, Push closes a connection from the subnet and
-// address that have the most. If it is full otherwise, or raw is from a trusted address, Push waits for room.
+// Push takes ownership of raw, and does not block. If the Backlog is full, Push closes a connection from the subnet and
+// address that have the most.
 func (b *Backlog) Push(raw net.Conn) {
-	key := b.limiter.subnetKeyOf(raw.RemoteAddr())
-	path := []netip.Addr{key.subnet, clientnet.Network(addressOf(raw.RemoteAddr()))}
+	address := addressOf(raw.RemoteAddr())
+	path := []netip.Addr{clientnet.Subnet(address), clientnet.Network(address)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.waiting.Len() >= b.size {
-		if key.trusted || !time.Now().Before(b.floodedUntil) {
-			b.changed.Wait()
-			continue
-		}
+	if b.waiting.Len() >= b.size {
 		b.rejectLocked(b.waiting.Victim(path, admissionCost, rand.IntN))
 	}
 	item := b.waiting.Push(path, admissionCost, raw)
@@ -82,12 +75,8 @@ func (b *Backlog) Close() {
 func (b *Backlog) run(serve func(*Conn)) {
 	defer close(b.done)
 	for raw := b.next(); raw != nil; raw = b.next() {
-		evicted := b.limiter.evicted.Load()
 		if conn := b.limiter.Add(raw); conn != nil {
 			serve(conn)
-		}
-		if b.limiter.evicted.Load() != evicted {
-			b.recordEviction()
 		}
 	}
 }
@@ -104,13 +93,5 @@ func (b *Backlog) next() net.Conn {
 	}
 	item := b.waiting.Next()
 	b.waiting.Serve(item)
-	b.changed.Broadcast()
 	return item.Value
-}
-
-// recordEviction marks a flood for twice Limits.MinAge, which is the longest pause between its evictions.
-func (b *Backlog) recordEviction() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.floodedUntil = time.Now().Add(2 * b.limiter.limits.MinAge)
 }
