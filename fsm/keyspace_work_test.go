@@ -52,7 +52,7 @@ func TestTransact_ExpensiveTransactionLetsReadsProceed(t *testing.T) {
 	t.Parallel()
 	a := newShop(t, fsm.Options{})
 	a.done(operation("sadd", "text", strings.Repeat("a", 1<<16)))
-	scan := operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", 10)+"b")
+	scan := operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", 30)+"b")
 	command := ofShop(operation("incr", "cheap"), 0)
 	pipeline := command.GetTransact()
 	pipeline.Transactions = append(pipeline.Transactions,

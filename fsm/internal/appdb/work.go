@@ -34,7 +34,7 @@ func hasScripts(tx *fsmpb.Transaction) bool { return tx.NowMs != 0 }
 
 // Limits of the runs at one node.
 const (
-	// maxQuickWork bounds a run that holds the state's lock throughout, in a dry run and in apply.
+	// maxQuickWork bounds a dry run that holds the state's lock throughout.
 	maxQuickWork keyspace.Work = 250_000
 	// maxPreloadWork bounds how long a run that computes without the lock holds it to load its keys.
 	maxPreloadWork keyspace.Work = 5_000_000
@@ -82,7 +82,7 @@ func (o *overlay) Charge(work keyspace.Work) error {
 	if o.lock != nil {
 		o.fail(o.lock.check(o.work))
 	}
-	if o.work > maxQuickWork {
+	if o.work > maxLockedApplyWork {
 		o.writeLock.release()
 	}
 	return o.err

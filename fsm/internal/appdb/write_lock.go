@@ -10,6 +10,10 @@ import (
 // state's write lock only for the commit. It keeps the lock during a cheap transaction all the same, because taking it
 // again would wait for all readers.
 
+// maxLockedApplyWork is the work after which apply releases the lock. It is what a reader may do in one hold, so that
+// the wait for the lock at most doubles a transaction's time.
+const maxLockedApplyWork = maxPreloadWork
+
 // writeLock is the state's write lock during one run of a transaction in apply.
 type writeLock struct {
 	sync.Locker // nil = there is none to release
