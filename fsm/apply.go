@@ -11,8 +11,7 @@ import (
 )
 
 // Apply may release the state's lock after this much work, which bounds how long reads wait; see applyLock. The state
-// is consistent whenever the lock is released, and each command is atomic, except that a pipeline's transactions
-// are so separately.
+// is consistent whenever the lock is released, and each command or Redis transaction is atomic.
 const (
 	commandsPerLock               = 32
 	removalsPerLock               = 8

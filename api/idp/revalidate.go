@@ -28,7 +28,7 @@ type Service interface {
 	RecordRevalidation(context.Context, contract.Revalidation) (time.Time, error)
 }
 
-// Run discovers the providers, and revalidates sessions until ctx is done. It finishes those that it has begun,
+// Run discovers the providers, and revalidates sessions until ctx is done. It finishes running revalidations,
 // unless Close is called, so the service must accept writes until Run returns.
 func (ps *Providers) Run(ctx context.Context, service Service) {
 	var discoveries sync.WaitGroup

@@ -23,7 +23,7 @@ type Config struct {
 
 	// MaxConnections limits open connections. A new one evicts the one that has waited longest without AUTH. An eighth,
 	// at most 256, is kept for such connections. If the rest is in use, AUTH closes a long-idle connection of the
-	// application that has the most. As many more, at most 4,096, may wait for a slot. Default 16,384.
+	// application that has the most. Up to MaxConnections further ones, at most 4,096, wait for a slot. Default 16,384.
 	MaxConnections int
 	// MaxConnectionsPerNetwork limits the connections without AUTH from one IPv4 /24 or IPv6 /48. Default 4,096;
 	// 0 = unlimited.

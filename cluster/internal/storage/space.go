@@ -52,7 +52,8 @@ func (c Config) measureFreeBytes() (n uint64, known bool) {
 func newSpaceMeter(cfg Config) *spaceMeter {
 	m := &spaceMeter{freeBytes: cfg.measureFreeBytes, reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes}
 	if cfg.LogStore == LogStoreWAL {
-		// A segment is allocated at once. One may take the disk into the reserve, and the next may be due during a snapshot.
+		// Space is allocated and freed by segments. One may take the disk into the reserve, and the next may be due during a
+		// snapshot.
 		m.reserveBytes += 2 * uint64(cfg.SegmentBytes)
 		m.floorBytes += uint64(cfg.SegmentBytes)
 	}
