@@ -164,7 +164,7 @@ func TestFullDisk_EachApplicationHasShareOfReserve(t *testing.T) {
 // A node writes pending touches in its own commands, which have no limit.
 func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 	t.Parallel()
-	const savesPerRound, maxRounds = 8000, 15 // a round fits into the queue, and all of them exceed a share
+	const savesPerRound, maxRounds = 2000, 8 // a round fits into the queue, and all of them exceed a share
 	var free atomic.Uint64
 	free.Store(1 << 30)
 	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
@@ -189,7 +189,7 @@ func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 	}
 	flooder, other := connect("shop"), connect("blog")
 	err := errors.Join(saveTimestamp(flooder), saveTimestamp(other))
-	free.Store(60 << 20)
+	free.Store(10 << 20) // a share has 1 MiB
 	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
 
 	for err == nil && saves < savesPerRound*maxRounds {
@@ -198,8 +198,8 @@ func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 			testutil.Eventually(t, "an empty queue", func() bool { return c.nodes[0].TouchesWaiting() == 0 })
 		}
 	}
-	if !errors.Is(err, contract.ErrNoSpace) || saves < 30_000 {
-		t.Errorf("after %d touches: got %v, want ErrNoSpace at about 8 MiB", saves, err)
+	if !errors.Is(err, contract.ErrNoSpace) || saves < 4000 {
+		t.Errorf("after %d touches: got %v, want ErrNoSpace at about 1 MiB", saves, err)
 	}
 	if err := saveTimestamp(other); err != nil {
 		t.Errorf("the touch of another application: %v", err)
