@@ -94,7 +94,7 @@ func New(config Config, service Service) (*Server, error) {
 const timeToAuthenticate = 500 * time.Millisecond
 
 // maxBacklog is how many accepted connections may wait for a slot. It is the default listen backlog of Linux. With
-// much less, a small flood would get the connections of its neighbours closed, instead of delayed.
+// much less, a small flood would close other connections from its address or subnet, instead of delaying them.
 const maxBacklog = 4096
 
 // acceptRetryDelay is how long Serve waits after Accept fails, for example for lack of file descriptors.

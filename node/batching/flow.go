@@ -34,8 +34,8 @@ func ApplicationFlow(name string) Flow {
 	return Flow{Group: "application " + name, Owner: fsm.KeyOwner{Name: name, IsApplication: true}}
 }
 
-// TouchFlow returns the flow that is charged for the space of a caller's queued touches. It is not that of its writes,
-// so that its checks still work when those have used their share.
+// TouchFlow returns the flow that is charged for the space of a caller's pending touches. Its writes have another
+// flow, so that its checks still work when the writes have used their share.
 func TouchFlow(owner fsm.KeyOwner) Flow { return Flow{Group: groupTouches, Owner: owner} }
 
 // applicationRevocationFlow returns the flow of an application's deletions. They can be expensive, and the leader holds

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// claim is a record with which one server asks the others to pause. It affects only fairness, so its methods ignore
-// errors of the store. It is not safe for concurrent use, except for awaitAbsence.
+// claim is a record with which one server asks the others to pause. It affects only fairness, so errors of the
+// store fail no write. It is not safe for concurrent use.
 type claim struct {
 	store   Store
 	name    string
