@@ -107,6 +107,15 @@ func (q *Queue[K, T]) Admits(ctx context.Context, path []K, cost time.Duration) 
 	return q.rate.timeFor(q.root.costAhead(path, cost)-cost) <= time.Until(deadline)/maxWaitDivisor
 }
 
+// CostAheadInGroup estimates the cost that the group of path is served before a new request at path.
+func (q *Queue[K, T]) CostAheadInGroup(path []K, cost time.Duration) time.Duration {
+	group := q.root.byKey[path[0]]
+	if group == nil {
+		return 0
+	}
+	return group.costAhead(path[1:], cost) - cost
+}
+
 // ResetRate discards the measured rate. The owner calls it after a pause that says nothing about its capacity, such as
 // a leader election.
 func (q *Queue[K, T]) ResetRate() { q.rate = serviceRate{} }

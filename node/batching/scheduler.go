@@ -36,10 +36,12 @@ type groupFlight struct {
 
 func errTooManyWrites() error { return fairqueue.ErrOverloaded("writes") }
 
-// admits reports whether a command of a flow can expect its turn in time. A backlog that fits into one batch is no
-// overload, even if a stall has just lowered the measured rate.
+// admits reports whether a command of a flow can expect its turn in time. A backlog that its group can send in one
+// round trip is no overload. The measured rate understates that speed after a stall, and while the backlog of another
+// group is held back.
 func (s *scheduler) admits(ctx context.Context, f Flow, load Load) bool {
-	return s.limits.FitsBatch(s.queued.Add(load)) || s.queue.Admits(ctx, f.path(), load.Cost())
+	path, cost := f.path(), load.Cost()
+	return s.queue.CostAheadInGroup(path, cost) < maxGroupCost || s.queue.Admits(ctx, path, cost)
 }
 
 // enqueue queues a command, or returns nil if it is rejected. If the queue is full, commands of larger flows fail.

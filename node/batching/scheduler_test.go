@@ -197,3 +197,25 @@ func TestOutbox_StallShedsNothingThatFitsOneBatch(t *testing.T) {
 		}
 	})
 }
+
+// The other group's backlog is long, and the log completes little cost per second. Time is simulated.
+func TestOutbox_HeldGroupShedsNoShortBacklogOfAnother(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 800 * time.Millisecond
+		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+			commands := b.MarkSent()
+			time.Sleep(roundTrip)
+			commands.Complete(1, make([]*fsmpb.Result, len(commands)))
+		})
+		release := o.Hold("shop")
+		defer release()
+		var flood sync.WaitGroup
+		flood.Go(func() { offer(o, "shop", 10*time.Millisecond, 8*time.Second) })
+		offer(o, "blog", 500*time.Millisecond, 3*time.Second)
+		if got := offer(o, "blog", time.Millisecond, 15*time.Millisecond); got.byCode[""] != 15 {
+			t.Errorf("got %v for a burst, want 15 successes", got.byCode)
+		}
+		flood.Wait()
+	})
+}
