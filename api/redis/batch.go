@@ -229,12 +229,22 @@ func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 func (c *conn) runConnectionCommand(r request) (keyspace.Reply, error) {
 	c.chargeOutput(connectionCommandBytes)
 	if r.command.flags&buildsReport != 0 {
-		release, err := c.server.reportSlots.Acquire(c.requestContext(), c.app.name)
-		if err != nil {
-			return keyspace.Reply{}, err
-		}
-		defer release()
+		return c.buildReport(r)
 	}
+	return r.command.run(c, r)
+}
+
+func (c *conn) buildReport(r request) (keyspace.Reply, error) {
+	releaseProcessor, err := c.keyspace.AcquireProcessor(c.requestContext())
+	if err != nil {
+		return keyspace.Reply{}, err
+	}
+	defer releaseProcessor()
+	releaseSlot, err := c.server.reportSlots.Acquire(c.requestContext(), c.app.name)
+	if err != nil {
+		return keyspace.Reply{}, err
+	}
+	defer releaseSlot()
 	return r.command.run(c, r)
 }
 

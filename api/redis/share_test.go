@@ -1,11 +1,13 @@
 package redis_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // fourteenConnections leaves room for two more connections before AUTH. All clients are in one subnet.
@@ -82,6 +84,24 @@ func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {
 		}
 	}
 	blog.play("-TOOLARGE …", "CONFIG GET "+strings.Repeat("* ", 1000))
+}
+
+func TestReports_WaitForTheirApplicationsProcessors(t *testing.T) {
+	t.Parallel()
+	h := start(t, func(c *redis.Config) { c.RequestTimeout = 200 * time.Millisecond })
+	k, err := h.node.OpenKeyspace(t.Context(), contract.Call{Key: h.secret}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	done, cancel := context.WithCancel(t.Context())
+	cancel()
+	for release, err := k.AcquireProcessor(done); err == nil; release, err = k.AcquireProcessor(done) {
+		t.Cleanup(release)
+	}
+	h.open().play("-LOADING …", "INFO")
+	if reply := h.otherApplication().open().line("INFO"); strings.HasPrefix(reply, "-") {
+		t.Errorf("INFO of another application: got %s", reply)
+	}
 }
 
 func TestUnauthenticated_IsClosedAfterFewCommands(t *testing.T) {

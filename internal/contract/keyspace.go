@@ -27,6 +27,9 @@ type Keyspace interface {
 	Exec(ctx context.Context, pipeline []Transaction) []TransactionResult
 	// Watch starts watching keys. It writes to the log. Errors are those of TransactionResult.Err.
 	Watch(ctx context.Context, db int, keys []string) ([]WatchedKey, error)
+	// AcquireProcessor waits until the application's share of the processors has room for building a large reply. The
+	// caller must call release, and before that neither Exec nor Watch. Error: CodeOverloaded.
+	AcquireProcessor(ctx context.Context) (release func(), err error)
 
 	// Listen calls f for each event of the application that this node applies, in log order, until stop returns. f runs
 	// with the state machine locked: it must not block or call the service.

@@ -32,15 +32,11 @@ func usesApplicationShare(c contract.Command) bool {
 }
 
 // acquireSlot waits for a slot in which to run tx. The log may have filled meanwhile, so a write is admitted again.
-// Deletions are a flow of their own, so that a logout waits behind no other commands of its application.
 func (k *authenticatedApp) acquireSlot(
 	ctx context.Context, slots *fairqueue.Semaphore, tx *fsmpb.Transaction,
 ) (release func(), err error) {
-	if batching.OnlyDeletes(tx) {
-		return slots.Acquire(ctx, k.name+" deletions")
-	}
-	release, err = slots.Acquire(ctx, k.name)
-	if err != nil || !fsm.MayWrite(tx) {
+	release, err = slots.Acquire(ctx, k.slotFlow(tx))
+	if err != nil || !fsm.MayWrite(tx) || batching.OnlyDeletes(tx) {
 		return release, err
 	}
 	if err := k.service.log.Admit(ctx, batching.ApplicationFlow(k.name)); err != nil {
@@ -48,6 +44,14 @@ func (k *authenticatedApp) acquireSlot(
 		return nil, err
 	}
 	return release, nil
+}
+
+// slotFlow gives deletions a flow of their own, so that a logout waits behind no other commands of its application.
+func (k *authenticatedApp) slotFlow(tx *fsmpb.Transaction) string {
+	if batching.OnlyDeletes(tx) {
+		return k.name + " deletions"
+	}
+	return k.name
 }
 
 // newQuickSlots returns the semaphore for cheap reads and dry runs. One application gets all processors but one.

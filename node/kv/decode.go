@@ -18,17 +18,19 @@ const errValueTooComplex keyspace.Error = keyspace.CodeTooLarge +
 // valueDecoder bounds the decoding of session values for one request. A few compressed bytes can stand for millions of
 // objects, so the size of a request says nothing about this cost. It is not safe for concurrent use.
 type valueDecoder struct {
-	ctx         context.Context      // of the request
-	quickSlots  *fairqueue.Semaphore // within the allowance
-	largeSlots  *fairqueue.Semaphore // beyond it
-	application string
-	allowance   int // bytes that the request may still decode in a quick slot
+	ctx          context.Context      // of the request
+	quickSlots   *fairqueue.Semaphore // within the allowance
+	largeSlots   *fairqueue.Semaphore // beyond it
+	processors   *fairqueue.Semaphore // also beyond it
+	application  string
+	allowance    int  // bytes that the request may still decode in a quick slot
+	hasProcessor bool // the caller holds one, as a script does
 }
 
 func (s *Service) newValueDecoder(ctx context.Context, application string) valueDecoder {
 	return valueDecoder{
-		ctx: ctx, quickSlots: s.quickSlots, largeSlots: s.decodeSlots, application: application,
-		allowance: profile.SmallDecodeBytes,
+		ctx: ctx, quickSlots: s.quickSlots, largeSlots: s.decodeSlots, processors: s.processors,
+		application: application, allowance: profile.SmallDecodeBytes,
 	}
 }
 
@@ -38,6 +40,13 @@ func (s *Service) newValueDecoder(ctx context.Context, application string) value
 func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile.RedisKeyContent)) error {
 	if complete, err := d.decodeWithinAllowance(content, read); complete || err != nil {
 		return err
+	}
+	if !d.hasProcessor {
+		releaseProcessor, err := d.processors.AcquireAsMember(d.ctx, d.application, computesDecode)
+		if err != nil {
+			return err
+		}
+		defer releaseProcessor()
 	}
 	release, err := d.largeSlots.Acquire(d.ctx, d.application)
 	if err != nil {

@@ -68,11 +68,16 @@ func (k *authenticatedApp) dryRunExpensive(ctx context.Context, tx *fsmpb.Transa
 }
 
 func (k *authenticatedApp) dryRunInSlot(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
-	release, err := k.acquireSlot(ctx, k.service.expensiveSlots, tx)
+	releaseSlot, err := k.acquireSlot(ctx, k.service.expensiveSlots, tx)
 	if err != nil {
 		return failedDryRun(err)
 	}
-	defer release()
+	defer releaseSlot()
+	releaseProcessor, err := k.service.processors.AcquireAsMember(ctx, k.slotFlow(tx), computesDryRun)
+	if err != nil {
+		return failedDryRun(err)
+	}
+	defer releaseProcessor()
 	return k.service.fsm.DryRunUnlocked(ctx, k.fsmKeyspaceAccess(nowMS), tx)
 }
 

@@ -31,3 +31,17 @@ func HoldQuickSlots(t *testing.T, k contract.Keyspace) {
 		t.Cleanup(release)
 	}
 }
+
+// HoldProcessors takes the processors of k's application for long computations, except for the given number.
+func HoldProcessors(t *testing.T, k contract.Keyspace, except int) {
+	done, cancel := context.WithCancel(t.Context())
+	cancel()
+	var held []func()
+	for release, err := k.AcquireProcessor(done); err == nil; release, err = k.AcquireProcessor(done) {
+		t.Cleanup(release)
+		held = append(held, release)
+	}
+	for _, release := range held[:except] {
+		release()
+	}
+}

@@ -35,6 +35,7 @@ type Service struct {
 	fsm    *fsm.Machine
 	log    core.Log
 
+	processors      *fairqueue.Semaphore
 	quickSlots      *fairqueue.Semaphore
 	expensiveSlots  *fairqueue.Semaphore
 	classifiers     sync.Map // application name → *classifier
@@ -51,7 +52,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
-		quickSlots:  newQuickSlots(), expensiveSlots: newExpensiveSlots(),
+		processors:  newProcessors(), quickSlots: newQuickSlots(), expensiveSlots: newExpensiveSlots(),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

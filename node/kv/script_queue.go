@@ -188,7 +188,12 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 		return failedOutcomes(err, 1), ticket
 	}
 	defer release()
+	releaseProcessor, err := k.service.processors.AcquireAsMember(jobs[0].ctx, k.name, computesScript)
+	if err != nil {
+		return failedOutcomes(err, 1), ticket
+	}
 	batch, bytes := k.executeScriptsSpeculatively(jobs, nowMS, draftTimeFor(ticket))
+	releaseProcessor()
 	if len(batch) == 0 {
 		return nil, ticket
 	}
@@ -228,6 +233,7 @@ func (k *authenticatedApp) executeScriptsSpeculatively(
 			break
 		}
 		job.draft = scriptExecution{commandEncoder: job.encoder, draft: draft, clock: &k.service.scriptClock}
+		job.draft.decoder.hasProcessor = true
 		tx := job.draft.executeSpeculatively(job.ctx, job.tx)
 		if job.draft.err != nil {
 			break

@@ -1,0 +1,76 @@
+package kv_test
+
+import (
+	"strconv"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/node/kv"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// openWithLargeSet creates an application whose key "set" makes SINTERCARD expensive.
+func openWithLargeSet(t *testing.T, s *nodetest.Server, name string) contract.Keyspace {
+	t.Helper()
+	k, err := s.OpenKeyspace(t.Context(), contract.Call{Key: newDjangoApplication(t, s, name)}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	add := []string{"sadd", "set"}
+	for i := range 5000 {
+		add = append(add, strconv.Itoa(i))
+	}
+	if err := execCommand(t, k, add...); err != nil {
+		t.Fatal(err)
+	}
+	return k
+}
+
+func execCommand(t *testing.T, k contract.Keyspace, words ...string) error {
+	command := contract.Command{Name: words[0], Args: words[1:]}
+	result := k.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{command}}})[0]
+	if result.Err == nil && result.Replies[0].Kind == keyspace.KindError {
+		return keyspace.Error(result.Replies[0].Str)
+	}
+	return result.Err
+}
+
+func TestProcessors_AreSharedByAllLongComputationsOfOneApplication(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		shop, blog := openWithLargeSet(t, s, "shop"), openWithLargeSet(t, s, "blog")
+		kv.HoldProcessors(t, shop, 0)
+		long := [][]string{
+			{"eval", "return 1", "0"}, {"sintercard", "2", "set", "set"}, {"set", djangoKey, djangoSession(100_000)},
+		}
+		for _, command := range long {
+			if err := execCommand(t, shop, command...); session.CodeOf(err) != session.CodeOverloaded {
+				t.Errorf("%s of the busy application: got %v, want overloaded", command[0], err)
+			}
+			if err := execCommand(t, blog, command...); err != nil {
+				t.Errorf("%s of another application: %v", command[0], err)
+			}
+		}
+		for _, command := range [][]string{{"set", djangoKey, djangoSession(10)}, {"get", djangoKey}, {"del", djangoKey}} {
+			if err := execCommand(t, shop, command...); err != nil {
+				t.Errorf("a cheap %s of the busy application: %v", command[0], err)
+			}
+		}
+	})
+}
+
+func TestProcessors_ScriptDecodesOnItsOwnProcessor(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		shop := openWithLargeSet(t, nodetest.New(t, nodetest.Options{}), "shop")
+		kv.HoldProcessors(t, shop, 1)
+		const save = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('sintercard', 2, 'set', 'set')"
+		if err := execCommand(t, shop, "eval", save, "1", djangoKey, djangoSession(100_000)); err != nil {
+			t.Error(err)
+		}
+	})
+}
