@@ -81,6 +81,33 @@ func TestTransact_ExpensiveTransactionLetsReadsProceed(t *testing.T) {
 	reader.Wait()
 }
 
+// Apply would wait for the readers again after each of these transactions, far longer than they take.
+func TestTransact_ModerateTransactionKeepsLock(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.done(operation("sadd", "text", strings.Repeat("a", 1<<16)))
+	scan := operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", 10)+"b")
+	command := ofShop(operation("incr", "cheap"), 0)
+	pipeline := command.GetTransact()
+	pipeline.Transactions = append(pipeline.Transactions, transaction(0, scan, operation("incr", "after")))
+
+	ctx, stop := context.WithCancel(t.Context())
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		for ctx.Err() == nil {
+			if values := a.dryRun(operation("mget", "cheap", "after")).Replies[0].Elems; values[0].Str != values[1].Str {
+				t.Errorf("a read has run during the transaction: %v", values)
+				return
+			}
+		}
+	})
+	for range 50 {
+		a.apply(command)
+	}
+	stop()
+	reader.Wait()
+}
+
 func TestDryRunUnlocked_StopsWhenItMust(t *testing.T) {
 	t.Parallel()
 	for want, interrupt := range map[session.Code]func(*shop, context.CancelFunc){
