@@ -54,5 +54,7 @@ func (l *Log) chargeFlows(b *batching.Batch) {
 func (l *Log) awaitNoLag(hold context.Context) {
 	deadline, _ := hold.Deadline()
 	lag := claim{store: l.store, name: lagName}
+	began := time.Now()
 	lag.awaitAbsence(l.ctx, time.Until(deadline), lagPoll)
+	l.metrics.flowControlSeconds.Add(time.Since(began).Seconds())
 }

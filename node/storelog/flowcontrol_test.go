@@ -79,5 +79,8 @@ func TestFlowControl_LagHoldsOnlyExpensiveGroup(t *testing.T) {
 		if written < 500 {
 			t.Errorf("got %d writes, want the full rate once the record of the failed server is deleted", written)
 		}
+		if held := writer.metric(t, "flow_control_seconds_total"); held < 0.5 {
+			t.Errorf("the metric counts %g s, want the hold of about a second", held)
+		}
 	})
 }

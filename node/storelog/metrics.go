@@ -14,6 +14,7 @@ type metrics struct {
 
 	applySeconds, readsPerRound                      prometheus.Histogram
 	ticks, conflicts, losses, gaps, snapshots, swept prometheus.Counter
+	flowControlSeconds                               prometheus.Counter
 }
 
 func newMetrics() *metrics {
@@ -26,6 +27,8 @@ func newMetrics() *metrics {
 	m.gaps = m.Counter("store_gaps_total", "How often this server reported a record of the log as missing.")
 	m.snapshots = m.Counter("store_snapshots_total", "Snapshots that this server has written into the store.")
 	m.swept = m.Counter("store_swept_total", "Leftovers of stopped servers that this server has deleted from the store.")
+	m.flowControlSeconds = m.Counter("flow_control_seconds_total",
+		"Time for which this node held back expensive writes until other nodes had applied earlier ones.")
 	return m
 }
 
