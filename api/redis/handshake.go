@@ -95,9 +95,11 @@ func (c *conn) login(l resp.Login) error {
 }
 
 // forceLogout deauthenticates the connection without a request from the client. A subscriber or monitor would not
-// notice that, so its connection is closed.
+// notice that, so its connection is closed. So is any connection during a restore: its key may be valid afterwards, but
+// client libraries send AUTH only on a new connection.
 func (c *conn) forceLogout() {
-	c.closing = c.closing || c.subscriber != nil || c.monitor != nil
+	restoring := c.keyspace != nil && c.keyspace.Restoring()
+	c.closing = c.closing || c.subscriber != nil || c.monitor != nil || restoring
 	c.logout()
 }
 

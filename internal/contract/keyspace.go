@@ -18,6 +18,9 @@ type Keyspace interface {
 	Application() session.Application
 	// Authorized reports whether the key is still valid for the application, as far as this node knows.
 	Authorized() bool
+	// Restoring reports whether a restore or migration into the cluster is in progress. A key that is not valid then
+	// can be valid afterwards.
+	Restoring() bool
 	// Clone returns an independent Keyspace with the same key.
 	Clone() Keyspace
 

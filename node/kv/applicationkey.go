@@ -31,6 +31,11 @@ func (k *authenticatedApp) Application() session.Application {
 // Authorized implements contract.Keyspace.
 func (k *authenticatedApp) Authorized() bool { return k.service.fsm.AppSettingsByKey(k.hash) != nil }
 
+// Restoring implements contract.Keyspace.
+func (k *authenticatedApp) Restoring() bool {
+	return k.service.fsm.Summary().Migration.Phase == fsm.PhaseRestoring
+}
+
 // Listen implements contract.Keyspace.
 func (k *authenticatedApp) Listen(f func(contract.KeyspaceEvent)) (stop func()) {
 	return k.service.fsm.AddKeyspaceListener(k.name, fsm.KeyspaceListener{Receive: f})
