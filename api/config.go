@@ -61,7 +61,7 @@ type Config struct {
 	MaxOperatorBodyBytes int64
 	// MaxHeldBytes limits the total size of buffered request and response bodies. At the limit the slowest clients are
 	// evicted first; then new bodies get 503. The process needs up to three times as much memory. The operator socket has
-	// a separate budget of the same size. Default 64 MiB.
+	// a separate budget of the same size. Requests of up to 16 KiB do not count. Default 64 MiB.
 	MaxHeldBytes int64
 	// MaxHeaderBytes limits the request line and headers; larger requests get 431 and the connection is closed. Default 16
 	// KiB, to which net/http adds 4 KiB.

@@ -103,8 +103,9 @@ func TestTurns_FollowTheReadIndexExceptInChecks(t *testing.T) {
 	}
 }
 
-func TestBudget_OneSubnetLeavesRoomForOthers(t *testing.T) {
-	t.Parallel()
+// withWaitingLogins runs test against a server with a small budget, in which no login completes.
+func withWaitingLogins(t *testing.T, test func(send func(request) (isServed bool))) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		h := newProxiedFixture(t, func(c *api.Config) { c.MaxHeldBytes = 2 * c.MaxOperatorBodyBytes })
 		var served atomic.Int64
@@ -115,18 +116,45 @@ func TestBudget_OneSubnetLeavesRoomForOthers(t *testing.T) {
 			return errThrottled
 		})
 		var clients sync.WaitGroup
-		send := func(client string) (isServed bool) {
+		test(func(login request) bool {
 			before := served.Load()
-			clients.Go(func() { h.do(guessedLogin().from(client)) })
+			clients.Go(func() { h.do(login) })
 			synctest.Wait()
 			return served.Load() > before
-		}
-		for send("10.0.0.1") {
-		}
-		if !send("10.0.1.1") {
-			t.Errorf("%d waiting requests of one subnet leave no room for another", served.Load())
-		}
+		})
 		close(respond)
 		clients.Wait()
+	})
+}
+
+// largeLogin counts against the budget.
+func largeLogin() request {
+	login := guessedLogin()
+	login.body += strings.Repeat(" ", 16<<10-len(login.body))
+	return login
+}
+
+func TestBudget_OneSubnetLeavesRoomForOthers(t *testing.T) {
+	t.Parallel()
+	withWaitingLogins(t, func(send func(request) bool) {
+		for send(largeLogin().from("10.0.0.1")) {
+		}
+		if !send(largeLogin().from("10.0.1.1")) {
+			t.Error("the waiting requests of one subnet leave no room for another")
+		}
+	})
+}
+
+func TestBudget_FullBudgetFailsNoSmallRequest(t *testing.T) {
+	t.Parallel()
+	withWaitingLogins(t, func(send func(request) bool) {
+		for subnet := 0; send(largeLogin().from(fmt.Sprintf("10.%d.%d.1", subnet/256, subnet%256))); subnet++ {
+		}
+		for i := range 100 {
+			if !send(guessedLogin().from("10.0.0.1")) {
+				t.Errorf("small login %d is rejected", i)
+				return
+			}
+		}
 	})
 }

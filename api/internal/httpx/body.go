@@ -15,8 +15,8 @@ const (
 	// JSONType is the media type of JSON bodies.
 	JSONType = "application/json"
 
-	// maxPooledBytes is the largest buffer returned to the pool, so that one huge body does not stay in memory.
-	maxPooledBytes = 64 << 10
+	// maxPooledBytes is the largest buffer returned to the pool, so that a small request gets a small buffer.
+	maxPooledBytes = smallRequestBytes / 4
 )
 
 // GetBuffer returns an empty pooled buffer for a request or response body.

@@ -16,8 +16,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+// smallRequestBytes is the memory that a request may use for its header, body and response without the budget. The
+// limit on connections bounds the sum. A login fits, so a flood from many subnets, which can fill the budget, fails none.
+const smallRequestBytes = 16 << 10
+
 // BodyMemoryBudget limits the total bytes of the bodies that one router holds: request bodies being read or processed,
-// and responses being written.
+// and responses being written. It counts only requests above smallRequestBytes.
 //
 // A client that stops sending its body or reading its response stalls its request. When the budget is exhausted, the
 // longest-stalled request is evicted, so slow clients cannot lock out others. A request that is being processed cannot
@@ -42,9 +46,10 @@ type BodyMemoryReservation struct {
 	subnet netip.Addr
 
 	// Guarded by budget.mu.
-	bytes   int64
-	element *list.Element // in budget.waiting; nil = not waiting
-	abort   func()        // ends that wait
+	size    int64         // of the request
+	bytes   int64         // its part of budget.held: size, or 0 if the request is small or evicted
+	element *list.Element // in budget.waiting; nil = not waiting, or small
+	abort   func()        // ends the wait; nil = not waiting
 	evicted bool
 	share   int64 // its part of budget.processing
 
@@ -75,7 +80,7 @@ func (res *BodyMemoryReservation) takeShare() error {
 	b := res.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !fairqueue.MayTakeSlot(int(b.bySubnet[res.subnet]), int(b.Limit-b.processing)) {
+	if res.bytes > 0 && !fairqueue.MayTakeSlot(int(b.bySubnet[res.subnet]), int(b.Limit-b.processing)) {
 		return errBodyMemoryExhausted()
 	}
 	res.setShareLocked(res.bytes)
@@ -116,7 +121,15 @@ func (res *BodyMemoryReservation) beginWait(abort func()) {
 	res.budget.mu.Lock()
 	defer res.budget.mu.Unlock()
 	res.budget.removeFromWaitingList(res)
-	res.abort, res.element = abort, res.budget.waiting.PushBack(res)
+	res.abort = abort
+	res.allowEvictionLocked()
+}
+
+// allowEvictionLocked adds a stalled request to the waiting list, if its eviction would free some of the budget.
+func (res *BodyMemoryReservation) allowEvictionLocked() {
+	if res.abort != nil && res.bytes > 0 && res.element == nil {
+		res.element = res.budget.waiting.PushBack(res)
+	}
 }
 
 // endWait ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
@@ -124,6 +137,7 @@ func (res *BodyMemoryReservation) endWait() bool {
 	res.budget.mu.Lock()
 	defer res.budget.mu.Unlock()
 	res.budget.removeFromWaitingList(res)
+	res.abort = nil
 	return !res.evicted
 }
 
@@ -133,12 +147,27 @@ func (res *BodyMemoryReservation) tryGrow(bytes int64) bool {
 	b := res.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.evictSlowClients(res, bytes) || res.evicted {
+	if res.evicted || !b.evictSlowClients(res, res.chargeFor(bytes)) {
 		return false
 	}
-	res.bytes += bytes
-	b.held += bytes
+	res.growLocked(bytes)
 	return true
+}
+
+// chargeFor returns how much more of the budget the request needs if it grows by bytes.
+func (res *BodyMemoryReservation) chargeFor(bytes int64) int64 {
+	if res.size+bytes <= smallRequestBytes {
+		return 0
+	}
+	return res.size + bytes - res.bytes
+}
+
+func (res *BodyMemoryReservation) growLocked(bytes int64) {
+	charge := res.chargeFor(bytes)
+	res.size += bytes
+	res.bytes += charge
+	res.budget.held += charge
+	res.allowEvictionLocked()
 }
 
 // reserveWhileWriting reserves a response's bytes while write delivers them. A response is never rejected, because the
@@ -148,10 +177,9 @@ func (res *BodyMemoryReservation) reserveWhileWriting(bytes int64, write func() 
 	defer res.endWait()
 	b := res.budget
 	b.mu.Lock()
-	b.evictSlowClients(res, bytes)
 	if !res.evicted {
-		res.bytes += bytes
-		b.held += bytes
+		b.evictSlowClients(res, res.chargeFor(bytes))
+		res.growLocked(bytes)
 	}
 	b.mu.Unlock()
 	return write()
@@ -159,7 +187,7 @@ func (res *BodyMemoryReservation) reserveWhileWriting(bytes int64, write func() 
 
 // evictSlowClients evicts the slowest clients other than the requester until the given number of bytes is free.
 func (b *BodyMemoryBudget) evictSlowClients(requester *BodyMemoryReservation, bytes int64) bool {
-	for b.held+bytes > b.Limit {
+	for bytes > 0 && b.held+bytes > b.Limit {
 		slowest := b.waiting.Front()
 		if slowest != nil && slowest.Value == requester {
 			slowest = slowest.Next()
