@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -31,4 +32,24 @@ func TestIdentityLogout_ManySessions(t *testing.T) {
 	l.wantCode(endIdentity(c), session.CodeExists)
 	l.clock += 1000
 	l.wantCode(endIdentity(c), session.CodeInvalid) // it has expired and been pruned
+}
+
+func TestIdentityLogout_FullTableRejectsNoLogout(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	logout := func(token int) *fsmpb.Command {
+		return endIdentity(&fsmpb.RevokeIdentity{
+			SubjectHash: identityOf(1), TokenHash: bytesOf(idOf(token)), TokenExpiryMs: l.clock + 1000 + int64(token),
+			Caller: system(),
+		})
+	}
+	tokens := make([]int, contract.MaxLogoutTokens)
+	for i := range tokens {
+		tokens[i] = i
+	}
+	l.applyEach(logout, tokens)
+	l.must(logout(contract.MaxLogoutTokens + 1))
+	l.wantCode(logout(2), session.CodeExists)
+	l.wantCode(logout(contract.MaxLogoutTokens+1), session.CodeExists)
+	l.must(logout(1)) // it expires first, and was evicted
 }

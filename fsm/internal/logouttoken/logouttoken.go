@@ -4,7 +4,6 @@ package logouttoken
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
-	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -24,7 +23,7 @@ func New(env *table.Env) *Table {
 	return t
 }
 
-// Check rejects a token that has expired, is valid for too long, has been used, or does not fit into the table.
+// Check rejects a token that has expired, is valid for too long, or has been used.
 func (t *Table) Check(hash contract.ProviderIdentityHash, expiryMS int64) *session.Error {
 	now := t.env.ClockMS
 	switch {
@@ -34,13 +33,12 @@ func (t *Table) Check(hash contract.ProviderIdentityHash, expiryMS int64) *sessi
 		return session.Invalid("token", "is valid for longer than %v", contract.MaxLogoutTokenLifetime)
 	case t.used.Get(table.PadKey(hash), now) != nil:
 		return &session.Error{Code: session.CodeExists, Field: "token", Message: "this logout token has been used"}
-	case t.used.Len() >= contract.MaxLogoutTokens:
-		return reject.ClusterLimit("tokens")
 	}
 	return nil
 }
 
-// Use records a token that Check has accepted.
+// Use records a token that Check has accepted. A full table evicts the token that expires first. Its replay could only
+// repeat a logout, whereas a rejection would let one user's logouts block all others.
 func (t *Table) Use(hash contract.ProviderIdentityHash, expiryMS int64) {
 	t.used.Put(ttlmap.Entry[struct{}]{Key: table.PadKey(hash), ExpiryMS: expiryMS}, contract.MaxLogoutTokens)
 }
