@@ -11,7 +11,7 @@ import (
 )
 
 // shutdownTimeout bounds the shutdown after the drain delay: in-flight requests, pending writes and the leadership
-// transfer. It exceeds the longest request.
+// transfer. Requests get all but nodeShutdownTime of it.
 const shutdownTimeout = 15 * time.Second
 
 // auditReopenTimeout bounds the flush of pending records before an audit file is reopened.

@@ -259,16 +259,36 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			s.sentinel.Close() // first, so that the peers move its clients during the drain delay
 		}
 		s.node.Drain()
-		err := s.stopServing(ctx)
-		select {
-		case <-s.revalidated: // the last batch has stored its refresh tokens
-		case <-ctx.Done():
-		}
+		err := s.finishRequests(ctx)
 		s.providers.Close()
 		s.stopped = errors.Join(err, s.node.Shutdown(ctx))
 		s.serving.Wait()
 	})
 	return s.stopped
+}
+
+// nodeShutdownTime is the part of a shutdown that requests cannot use, so that the node can transfer leadership.
+const nodeShutdownTime = 5 * time.Second
+
+// finishRequests stops serving, and waits for the running revalidations. It leaves the node nodeShutdownTime before the
+// deadline of ctx, or a third of the time if that is less. A request that it must abort for that is no error of the
+// shutdown, because any client can stall its own.
+func (s *Server) finishRequests(ctx context.Context) error {
+	if deadline, limited := ctx.Deadline(); limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(nodeShutdownTime, time.Until(deadline)/3)))
+		defer cancel()
+	}
+	err := s.stopServing(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		s.log.Warn("stopping: aborted the requests that did not finish in time", "error", err.Error())
+		err = nil
+	}
+	select {
+	case <-s.revalidated: // they have stored their refresh tokens
+	case <-ctx.Done():
+	}
+	return err
 }
 
 // stopServing drains all listeners concurrently, because each waits for the drain delay.

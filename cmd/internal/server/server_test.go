@@ -200,6 +200,35 @@ func TestShutdown_DrainsFirst(t *testing.T) {
 	}
 }
 
+func TestShutdown_StalledClientLeavesTimeForNode(t *testing.T) {
+	t.Parallel()
+	c := settings(t)
+	c.API.DrainDelay = 0
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: slog.New(slog.DiscardHandler), Fatal: fatal(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
+	conn, err := net.Dial("tcp", s.Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	const header = "POST /v1/sessions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n" +
+		"Content-Length: 100\r\nExpect: 100-continue\r\n\r\n"
+	if _, err := io.WriteString(conn, header); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := conn.Read(make([]byte, 1)); err != nil { // the server now waits for the body
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 9*time.Second)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != nil {
+		t.Errorf("shutdown: %v", err)
+	}
+}
+
 func TestRun_StopsOnCancel(t *testing.T) {
 	t.Parallel()
 	var log logBuffer
