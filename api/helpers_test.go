@@ -84,6 +84,7 @@ type request struct {
 	key                  session.Key
 	headers              map[string]string
 	operator             bool
+	chunked              bool // the body's length is unknown
 }
 
 // do sends a request and validates the response against openapi.yaml.
@@ -93,6 +94,9 @@ func (h *fixture) do(r request) *http.Response {
 	if r.body != "" {
 		hr = httptest.NewRequest(r.method, r.target, strings.NewReader(r.body))
 		hr.Header.Set("Content-Type", "application/json")
+	}
+	if r.chunked {
+		hr.ContentLength = -1
 	}
 	if !r.key.IsZero() {
 		hr.Header.Set("Authorization", "Bearer "+r.key.Reveal())

@@ -103,8 +103,8 @@ func TestTurns_FollowTheReadIndexExceptInChecks(t *testing.T) {
 	}
 }
 
-// withWaitingLogins runs test against a server with a small budget, in which no login completes.
-func withWaitingLogins(t *testing.T, test func(send func(request) (isServed bool))) {
+// withWaitingRequests runs test against a server with a small budget, in which no request completes.
+func withWaitingRequests(t *testing.T, test func(send func(request) (isServed bool))) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		h := newProxiedFixture(t, func(c *api.Config) { c.MaxHeldBytes = 2 * c.MaxOperatorBodyBytes })
@@ -116,9 +116,9 @@ func withWaitingLogins(t *testing.T, test func(send func(request) (isServed bool
 			return errThrottled
 		})
 		var clients sync.WaitGroup
-		test(func(login request) bool {
+		test(func(r request) bool {
 			before := served.Load()
-			clients.Go(func() { h.do(login) })
+			clients.Go(func() { h.do(r) })
 			synctest.Wait()
 			return served.Load() > before
 		})
@@ -136,18 +136,22 @@ func largeLogin() request {
 
 func TestBudget_OneSubnetLeavesRoomForOthers(t *testing.T) {
 	t.Parallel()
-	withWaitingLogins(t, func(send func(request) bool) {
-		for send(largeLogin().from("10.0.0.1")) {
-		}
-		if !send(largeLogin().from("10.0.1.1")) {
-			t.Error("the waiting requests of one subnet leave no room for another")
-		}
-	})
+	check := request{method: "GET", target: "/v1/session", key: unknownKey(t), chunked: true}.from("10.0.0.1")
+	check.headers["Cookie"] = strings.Repeat("x", 16<<10)
+	for _, flood := range []request{largeLogin().from("10.0.0.1"), check} {
+		withWaitingRequests(t, func(send func(request) bool) {
+			for send(flood) {
+			}
+			if !send(largeLogin().from("10.0.1.1")) {
+				t.Errorf("%s: the waiting requests of one subnet leave no room for another", flood.target)
+			}
+		})
+	}
 }
 
 func TestBudget_FullBudgetFailsNoSmallRequest(t *testing.T) {
 	t.Parallel()
-	withWaitingLogins(t, func(send func(request) bool) {
+	withWaitingRequests(t, func(send func(request) bool) {
 		for subnet := 0; send(largeLogin().from(fmt.Sprintf("10.%d.%d.1", subnet/256, subnet%256))); subnet++ {
 		}
 		for i := range 100 {

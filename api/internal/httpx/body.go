@@ -119,7 +119,7 @@ func RequireNoBody(r *http.Request) error {
 			return errBodyMemoryExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
-			return nil
+			return held.takeShare()
 		case n == 0:
 			return errUnreadableBody()
 		}
