@@ -22,6 +22,8 @@ type flow[K comparable, T any] struct {
 	members     []*flow[K, T] // by finish tag
 	byKey       map[K]*flow[K, T]
 	virtualTime time.Duration
+
+	rate serviceRate // only of the root's members; see Queue.admitsAtGroupRate
 }
 
 // add appends an item to the flow at path below f.
@@ -111,6 +113,14 @@ func (f *flow[K, T]) endTurn() {
 			group.schedule(f)
 		}
 	}
+}
+
+// group returns the root's member that f belongs to. f must not be the root.
+func (f *flow[K, T]) group() *flow[K, T] {
+	for f.parent.parent != nil {
+		f = f.parent
+	}
+	return f
 }
 
 // costAhead estimates the cost that f serves until a new item at path is done, that item included. While the item's

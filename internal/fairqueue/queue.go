@@ -68,6 +68,7 @@ func (q *Queue[K, T]) Values() iter.Seq[T] {
 
 // Serve is Start and Finish at once. It suits an owner that serves an item only when earlier work has finished.
 func (q *Queue[K, T]) Serve(item *Item[K, T]) {
+	item.flow.group().rate.add(item.cost)
 	q.Start(item)
 	q.Finish(item.cost)
 }
@@ -105,6 +106,17 @@ func (q *Queue[K, T]) Admits(ctx context.Context, path []K, cost time.Duration) 
 		return true
 	}
 	return q.rate.timeFor(q.root.costAhead(path, cost)-cost) <= time.Until(deadline)/maxWaitDivisor
+}
+
+// admitsAtGroupRate is Admits for a group that the others do not slow down. The estimate rests on the calls of Serve
+// for that group since it last had no request.
+func (q *Queue[K, T]) admitsAtGroupRate(ctx context.Context, path []K, cost time.Duration) bool {
+	deadline, limited := ctx.Deadline()
+	group := q.root.byKey[path[0]]
+	if !limited || group == nil {
+		return true
+	}
+	return group.rate.timeFor(q.CostAheadInGroup(path, cost)) <= time.Until(deadline)/maxWaitDivisor
 }
 
 // CostAheadInGroup estimates the cost that the group of path is served before a new request at path.

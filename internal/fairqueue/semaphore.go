@@ -66,8 +66,9 @@ func NewFlowLimit(slots int, work string) *Semaphore {
 // Acquire waits for a slot for a request of flow, such as an application's name. The caller must call release; further
 // calls have no effect.
 //
-// Acquire returns session.CodeOverloaded at once if the wait is expected to be too long (Queue.Admits). It also does so
-// when ctx is done, or half of the time until its deadline has passed, so that the work has the other half.
+// Acquire returns session.CodeOverloaded at once if the wait is expected to be too long (Queue.Admits), at the flow's
+// own rate if it holds a slot. It also does so when ctx is done, or half of the time until its deadline has passed, so
+// that the work has the other half.
 func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), err error) {
 	return s.AcquireAsMember(ctx, flow, "")
 }
@@ -144,7 +145,11 @@ func (s *Semaphore) takeSlotOrEnqueue(
 		return nil, true
 	}
 	path := []string{flow, member}
-	if !s.waiting.Admits(ctx, path, slotCost) {
+	admits := s.waiting.Admits
+	if s.held[flow] > 0 { // it gets its own slots back, however long other flows keep theirs
+		admits = s.waiting.admitsAtGroupRate
+	}
+	if !admits(ctx, path, slotCost) {
 		return nil, false
 	}
 	return s.waiting.Push(path, slotCost, slotRequest{flow: flow, granted: make(chan struct{})}), true

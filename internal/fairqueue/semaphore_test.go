@@ -176,3 +176,36 @@ func TestSemaphore_TurnsAdaptToTheRunQueue(t *testing.T) {
 		}
 	})
 }
+
+// Time is simulated.
+func TestSemaphore_SlowFlowShedsNoBurstOfAnother(t *testing.T) {
+	t.Parallel()
+	for _, s := range []*fairqueue.Semaphore{fairqueue.NewSemaphore(2, "reads"), fairqueue.NewFlowLimit(1, "reads")} {
+		synctest.Test(t, func(t *testing.T) {
+			work := func(flow string, d time.Duration) error {
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+				defer cancel()
+				release, err := s.Acquire(ctx, flow)
+				if err != nil {
+					return err
+				}
+				defer release()
+				time.Sleep(d)
+				return nil
+			}
+			var callers sync.WaitGroup
+			for range 40 {
+				callers.Go(func() { _ = work("shop", time.Second) }) // most are shed
+				time.Sleep(100 * time.Millisecond)
+			}
+			for range 20 {
+				callers.Go(func() {
+					if err := work("blog", time.Millisecond); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			callers.Wait()
+		})
+	}
+}
