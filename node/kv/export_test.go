@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"strconv"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -43,5 +44,18 @@ func HoldProcessors(t *testing.T, k contract.Keyspace, except int) {
 	}
 	for _, release := range held[:except] {
 		release()
+	}
+}
+
+// HoldExpensiveSlots takes all slots for expensive reads of k's node.
+func HoldExpensiveSlots(t *testing.T, k contract.Keyspace) {
+	done, cancel := context.WithCancel(t.Context())
+	cancel()
+	for flow := 0; ; flow++ {
+		release, err := k.(*connKeyspace).service.expensiveSlots.Acquire(done, strconv.Itoa(flow))
+		if err != nil {
+			return
+		}
+		t.Cleanup(release)
 	}
 }

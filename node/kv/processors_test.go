@@ -74,3 +74,21 @@ func TestProcessors_ScriptDecodesOnItsOwnProcessor(t *testing.T) {
 		}
 	})
 }
+
+func TestAdmission_ExpensiveDeletionsHaveOwnSlots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		shop := openWithLargeSet(t, nodetest.New(t, nodetest.Options{}), "shop")
+		kv.HoldExpensiveSlots(t, shop)
+		if err := execCommand(t, shop, "sintercard", "2", "set", "set"); session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("an expensive read: got %v, want overloaded", err)
+		}
+		del := []string{"del", "set"}
+		for i := range 500 {
+			del = append(del, strconv.Itoa(i))
+		}
+		if err := execCommand(t, shop, del...); err != nil {
+			t.Errorf("an expensive deletion: %v", err)
+		}
+	})
+}
