@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"mime"
 	"net/http"
-	"net/url"
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
@@ -72,7 +71,7 @@ func parseLogoutForm(r *protocol.Request) (string, error) {
 		return "", session.Invalid("logout_token",
 			"send a form (application/x-www-form-urlencoded) with the field logout_token")
 	}
-	form, err := url.ParseQuery(string(r.Body))
+	form, err := protocol.ParseForm(string(r.Body))
 	if err != nil || len(form["logout_token"]) != 1 {
 		return "", session.Invalid("logout_token", "the form needs the field logout_token, once")
 	}

@@ -239,10 +239,8 @@ func parseRequest(r *protocol.Request) (*adminRequest, error) {
 		text = string(r.Body)
 	}
 	var err error
-	if v.form, err = url.ParseQuery(text); err != nil {
-		return v, session.Invalid("", "the form is malformed")
-	}
-	return v, nil
+	v.form, err = protocol.ParseForm(text)
+	return v, err
 }
 
 // authenticateAdmin identifies the caller and applies requireConsoleRole, even where other APIs would let users list

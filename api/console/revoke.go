@@ -2,10 +2,10 @@ package console
 
 import (
 	"context"
-	"net/url"
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -94,7 +94,7 @@ func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (co
 // addRevokedCountParam adds the number of revoked sessions to a return path, so that the page can report it.
 func addRevokedCountParam(returnPath string, count int) string {
 	path, query, _ := strings.Cut(returnPath, "?")
-	form, err := url.ParseQuery(query)
+	form, err := protocol.ParseForm(query)
 	if err != nil {
 		return path
 	}

@@ -11,7 +11,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
@@ -89,7 +88,7 @@ func (h *handler) registerDevice(ctx context.Context, r *protocol.Request) (prot
 // refreshCookie handles a browser's request for a new cookie. It reads the session ID from the URL, because the cookie
 // may have expired and the binding name is the same for all sessions of an origin.
 func (h *handler) refreshCookie(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
-	query, err := url.ParseQuery(r.Query)
+	query, err := protocol.ParseForm(r.Query)
 	if err != nil {
 		return protocol.Response{}, session.ErrUnauthenticated()
 	}

@@ -152,7 +152,7 @@ func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (loca
 
 // EndAttempt adds the header that deletes the cookie of the attempt whose callback is r.
 func (c *Client) EndAttempt(r *protocol.Request, callbackPath string, header http.Header) {
-	query, _ := url.ParseQuery(r.Query) // Finish rejects a malformed one
+	query, _ := protocol.ParseForm(r.Query) // Finish rejects a malformed one
 	if a, found := c.attemptOf(r, callbackPath, query.Get("state")); found {
 		setAttemptCookie(header, a.cookieName, "", -1)
 	}
@@ -187,7 +187,7 @@ var configurationErrors = []string{
 func (c *Client) Finish(
 	ctx context.Context, r *protocol.Request, callbackPath string,
 ) (login session.Login, returnTo string, err error) {
-	query, err := url.ParseQuery(r.Query)
+	query, err := protocol.ParseForm(r.Query)
 	a, found := c.attemptOf(r, callbackPath, query.Get("state"))
 	otherIssuer := query.Has("iss") && query.Get("iss") != c.provider.issuer // RFC 9207
 	switch code := query.Get("error"); {

@@ -73,7 +73,7 @@ func (p *pageHandler) handoffPathIf(query url.Values, returnTo string, fits func
 // handoffQuery returns the parameters of a local URL, if that is a hand-off.
 func (p *pageHandler) handoffQuery(address string) (url.Values, bool) {
 	path, rawQuery, _ := strings.Cut(address, "?")
-	query, _ := url.ParseQuery(rawQuery) // issueCode rejects a malformed one
+	query, _ := protocol.ParseForm(rawQuery) // issueCode rejects a malformed one
 	return query, path == p.paths.Handoff
 }
 

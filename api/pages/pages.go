@@ -182,18 +182,18 @@ type formHandler func(ctx context.Context, r *protocol.Request, form url.Values)
 func dispatchByMethod(get, post formHandler) requestHandler {
 	return func(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 		if r.Method != http.MethodPost {
-			query, err := url.ParseQuery(r.Query)
+			query, err := protocol.ParseForm(r.Query)
 			if err != nil {
-				return protocol.Response{}, session.Invalid("", "the query is malformed")
+				return protocol.Response{}, err
 			}
 			return get(ctx, r, query)
 		}
 		if !r.SameOrigin {
 			return protocol.Response{}, errCrossOrigin()
 		}
-		form, err := url.ParseQuery(string(r.Body))
+		form, err := protocol.ParseForm(string(r.Body))
 		if err != nil {
-			return protocol.Response{}, session.Invalid("", "the form is malformed")
+			return protocol.Response{}, err
 		}
 		return post(ctx, r, form)
 	}
