@@ -20,6 +20,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
 // Limits configures a Limiter.
@@ -48,6 +49,9 @@ type Limits struct {
 	// PaceInput makes a connection that is in use or pinned wait for a turn after each 16 KiB that it reads. Input can
 	// cost far more than its size suggests: a chunk may hold a single byte.
 	PaceInput bool
+	// BoundOutput limits the unsent output that the kernel holds for each connection, also after Close. It has an effect
+	// only on Linux.
+	BoundOutput bool
 	// Yield is a turn's pass through the run queue. nil means runtime.Gosched. Tests count turns or play a busy node.
 	Yield func()
 }
@@ -149,8 +153,9 @@ type Conn struct {
 	waits           int           // calls of BeginWait without EndWait
 	removed         bool
 
-	once     sync.Once
+	once     sync.Once // of Close, which sets the following fields
 	closeErr error
+	unsent   *socket.Unsent // nil unless the connection lingers
 }
 
 // admitRetryDelay is how often Add looks for room while it waits.
@@ -162,6 +167,9 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
 	c.flow.Store(new(c.key.flow()))
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	if lim.limits.BoundOutput {
+		socket.LimitUnsent(raw, maxUnsentBytes)
+	}
 	if lim.limits.TLS {
 		lim.signing.countConnection(c.key)
 	}
@@ -172,7 +180,7 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	}
 	if victim != nil {
 		lim.evicted.Add(1)
-		_ = victim.close()
+		victim.abort()
 	}
 	if !ok {
 		lim.rejected.Add(1)
@@ -394,19 +402,4 @@ func (c *Conn) Write(p []byte) (int, error) {
 func (lim *Limiter) hasPassed(at *atomic.Int64, now time.Time) bool {
 	sinceStart := time.Duration(at.Load())
 	return sinceStart != 0 && sinceStart <= now.Sub(lim.started)
-}
-
-// Close implements net.Conn. Later calls return the result of the first.
-func (c *Conn) Close() error {
-	c.limiter.mu.Lock()
-	c.limiter.removeLocked(c)
-	c.limiter.mu.Unlock()
-	return c.close()
-}
-
-func (c *Conn) close() error {
-	c.cancel()
-	c.forgetReceived()
-	c.once.Do(func() { c.closeErr = c.Conn.Close() })
-	return c.closeErr
 }

@@ -22,7 +22,7 @@ func (c *Conn) countReceived(bytes int64) {
 	lim := c.limiter
 	c.received.Add(bytes)
 	total := lim.received.Add(bytes)
-	if c.ctx.Err() != nil { // close may have missed these bytes
+	if c.ctx.Err() != nil { // Close may have missed these bytes
 		c.forgetReceived()
 		return
 	}
@@ -31,7 +31,7 @@ func (c *Conn) countReceived(bytes int64) {
 	}
 	if victim := lim.removeOldestLargeInput(c); victim != nil {
 		lim.evicted.Add(1)
-		_ = victim.close()
+		victim.abort()
 	}
 }
 

@@ -3,6 +3,8 @@
 // The scheduler assumes that any system call may block, so it prepares for a handoff and wakes a monitor thread each
 // time. That costs more than a short read. A call on a non-blocking socket returns within microseconds and needs none
 // of it.
+//
+// The package also bounds the output that the kernel holds for a connection.
 package socket
 
 import "net"

@@ -41,8 +41,8 @@ type Config struct {
 // DefaultConfig returns the defaults documented on the fields.
 func DefaultConfig() Config {
 	return Config{
-		MasterName: "hydrastore", Connections: connlimit.Limits{Total: 4096}, MaxStaleness: 3 * time.Second,
-		Logger: slog.Default(), Registerer: prometheus.NewRegistry(),
+		MasterName: "hydrastore", Connections: connlimit.Limits{Total: 4096, BoundOutput: true},
+		MaxStaleness: 3 * time.Second, Logger: slog.Default(), Registerer: prometheus.NewRegistry(),
 	}
 }
 
