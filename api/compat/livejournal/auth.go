@@ -21,21 +21,21 @@ const (
 // cookieNames are tried in this order.
 var cookieNames = [...]string{"ljmastersession", "ljsession"}
 
-func (r *request) usesCookieAuth() bool { return r.args["auth_method"] == "cookie" }
+func (r *request) usesCookieAuth() bool { return r.args.authMethod == "cookie" }
 
 // callWithCredentials returns a call with the request's clear-text password, MD5 hash or challenge response.
 func (r *request) callWithCredentials() (contract.Call, error) {
-	given := &contract.Credentials{User: r.user, Password: r.args["password"]}
-	switch r.args["auth_method"] {
+	given := &contract.Credentials{User: r.user, Password: r.args.password}
+	switch r.args.authMethod {
 	case "", "clear":
-		if sum, sent := r.args["hpassword"]; sent {
-			if sum == "" {
+		if r.args.hasPasswordMD5 {
+			if r.args.passwordMD5 == "" {
 				return contract.Call{}, contract.ErrWrongCredentials()
 			}
-			given.Digest = &session.PasswordDigest{MD5: sum}
+			given.Digest = &session.PasswordDigest{MD5: r.args.passwordMD5}
 		}
 	case "challenge":
-		given.Digest = &session.PasswordDigest{Challenge: r.args["auth_challenge"], Response: r.args["auth_response"]}
+		given.Digest = &session.PasswordDigest{Challenge: r.args.authChallenge, Response: r.args.authResponse}
 	default:
 		return contract.Call{}, contract.ErrWrongCredentials()
 	}

@@ -25,9 +25,9 @@ func (h *handler) serveFlatProtocol(ctx context.Context, in *protocol.Request) (
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	r := &request{mode: args["mode"], args: args, call: in.Call, headers: in.Header}
+	r := &request{mode: args["mode"], args: selectArguments(args), call: in.Call, headers: in.Header}
 	encode := args["responseenc"] == "urlenc"
-	out, err := h.dispatchFlatProtocol(ctx, r)
+	out, err := h.dispatchFlatProtocol(ctx, r, args)
 	if err != nil {
 		return protocol.Response{}, &errorWithRequest{err, r.mode, encode}
 	}
@@ -44,7 +44,7 @@ func (h *handler) serveFlatProtocol(ctx context.Context, in *protocol.Request) (
 }
 
 // dispatchFlatProtocol validates and dispatches a request in the same order as LiveJournal's servers.
-func (h *handler) dispatchFlatProtocol(ctx context.Context, r *request) (reply, error) {
+func (h *handler) dispatchFlatProtocol(ctx context.Context, r *request, args map[string]string) (reply, error) {
 	switch r.mode {
 	case "":
 		return reply{}, validationErrorFromText("No mode specified.")
@@ -52,13 +52,13 @@ func (h *handler) dispatchFlatProtocol(ctx context.Context, r *request) (reply, 
 		return h.dispatch(ctx, r)
 	}
 	var ok bool
-	if r.user, ok = h.config.canonicalUserName(r.args["user"]); !ok {
+	if r.user, ok = h.config.canonicalUserName(args["user"]); !ok {
 		return reply{}, validationErrorFromText("No username sent.")
 	}
 	if !slices.Contains(supportedRequestModes(), r.mode) {
 		return reply{}, validationErrorFromText("Unknown mode (" + r.mode + ")")
 	}
-	for name, value := range r.args {
+	for name, value := range args {
 		if id, found := strings.CutPrefix(name, expirePrefix); found && isPerlTrue(value) {
 			r.ids = append(r.ids, id)
 		}

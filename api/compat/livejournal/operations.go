@@ -61,10 +61,9 @@ func (h *handler) generateSession(ctx context.Context, r *request) (reply, error
 	call.Credentials = nil
 	login := session.Login{
 		User: given.User, Password: given.Password, Digest: given.Digest, Policy: h.config.Short,
-		BindAddress: r.boolArg("ipfixed") ||
-			r.boolArg("bindtoip"), // ipfixed is documented, but LiveJournal's servers read bindtoip
+		BindAddress: r.args.bindAddress,
 	}
-	if r.args["expiration"] == "long" {
+	if r.args.longExpiration {
 		login.Policy = h.config.Long
 	}
 	issued, err := h.service.Login(ctx, call, login)
@@ -83,7 +82,7 @@ func (h *handler) expireSessions(ctx context.Context, r *request) (reply, error)
 			return reply{}, err
 		}
 		call.Key = key
-		if r.boolArg("expireall") {
+		if r.args.expireAll {
 			out.cookies = names
 		}
 	} else {
@@ -94,7 +93,7 @@ func (h *handler) expireSessions(ctx context.Context, r *request) (reply, error)
 	}
 	numbers := parseNumericSessionIDs(r.ids)
 	switch {
-	case r.boolArg("expireall"):
+	case r.args.expireAll:
 		return out, h.expireAllSessions(ctx, call, r.user)
 	case len(numbers) == 0:
 		if r.usesCookieAuth() {

@@ -14,16 +14,36 @@ const MaxArguments = 2000
 // request is the common representation of flat and XML-RPC requests.
 type request struct {
 	mode    string
-	args    map[string]string
+	args    arguments
 	ids     []string // sessions to expire, as sent
 	user    string   // canonical
 	call    contract.Call
 	headers http.Header
 }
 
-// boolArg evaluates an argument as Perl does: absent, empty and "0" are false.
-func (r *request) boolArg(name string) bool { return isPerlTrue(r.args[name]) }
+// arguments are the arguments that the operations use. A request keeps no others, because it may have to wait, and a
+// map of MaxArguments short ones has many times the size of its body.
+type arguments struct {
+	authMethod, password        string
+	passwordMD5                 string
+	hasPasswordMD5              bool
+	authChallenge, authResponse string
 
+	longExpiration, bindAddress, expireAll bool
+}
+
+func selectArguments(all map[string]string) arguments {
+	sum, hasSum := all["hpassword"]
+	return arguments{
+		authMethod: all["auth_method"], password: all["password"], passwordMD5: sum, hasPasswordMD5: hasSum,
+		authChallenge: all["auth_challenge"], authResponse: all["auth_response"],
+		longExpiration: all["expiration"] == "long", expireAll: isPerlTrue(all["expireall"]),
+		// ipfixed is documented, but LiveJournal's servers read bindtoip
+		bindAddress: isPerlTrue(all["ipfixed"]) || isPerlTrue(all["bindtoip"]),
+	}
+}
+
+// isPerlTrue evaluates an argument as Perl does: absent, empty and "0" are false.
 func isPerlTrue(text string) bool { return text != "" && text != "0" }
 
 var userName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)

@@ -56,13 +56,15 @@ func (h *handler) serveXMLRPC(ctx context.Context, in *protocol.Request) (protoc
 
 // dispatchXMLRPC reads the arguments from the XML-RPC call's single parameter and executes the request.
 func (h *handler) dispatchXMLRPC(ctx context.Context, r *request, params []xmlrpc.Value) (reply, error) {
-	if err := r.parseParams(params); err != nil {
+	args, ids, err := parseParams(params)
+	if err != nil {
 		return reply{}, err
 	}
+	r.args, r.ids = selectArguments(args), ids
 	if r.mode == modeChallenge {
 		return h.dispatch(ctx, r)
 	}
-	name, sent := r.args["username"]
+	name, sent := args["username"]
 	if !sent || name == "" {
 		return reply{}, newValidationError(codeMissing, "")
 	}
@@ -75,34 +77,34 @@ func (h *handler) dispatchXMLRPC(ctx context.Context, r *request, params []xmlrp
 	return out, err
 }
 
-// parseParams copies the members of the XML-RPC call's struct parameter into the request's arguments. It ignores nested
+// parseParams returns the members of the XML-RPC call's struct parameter, and the sessions to expire. It ignores nested
 // structs, which no supported operation uses.
-func (r *request) parseParams(params []xmlrpc.Value) error {
-	r.args = map[string]string{}
+func parseParams(params []xmlrpc.Value) (args map[string]string, ids []string, err error) {
+	args = map[string]string{}
 	switch {
 	case len(params) > 1:
-		return newValidationError(codeTooMany, "")
+		return nil, nil, newValidationError(codeTooMany, "")
 	case len(params) == 0:
-		return nil
+		return args, nil, nil
 	case params[0].Kind != xmlrpc.Struct:
-		return newValidationError(codeArguments, "the parameter must be a struct")
+		return nil, nil, newValidationError(codeArguments, "the parameter must be a struct")
 	}
 	for name, v := range params[0].Members {
 		switch {
 		case v.Kind == xmlrpc.Scalar:
-			r.args[name] = v.Text
+			args[name] = v.Text
 		case v.Kind == xmlrpc.Array && name == "expire":
 			for _, id := range v.Items {
 				if id.Kind == xmlrpc.Scalar {
-					r.ids = append(r.ids, id.Text)
+					ids = append(ids, id.Text)
 				}
 			}
 		}
 	}
-	if id, single := r.args["expire"]; single { // undocumented, but unambiguous
-		r.ids = append(r.ids, id)
+	if id, single := args["expire"]; single { // undocumented, but unambiguous
+		ids = append(ids, id)
 	}
-	return nil
+	return args, ids, nil
 }
 
 // toXMLRPC converts a reply to an XML-RPC struct.
