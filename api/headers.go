@@ -1,6 +1,7 @@
 package api
 
 import (
+	"io"
 	"net/http"
 	"time"
 )
@@ -24,7 +25,7 @@ func limitHeaderFields(next http.Handler) http.Handler {
 			fields += len(values)
 		}
 		if fields <= maxHeaderFields {
-			next.ServeHTTP(w, r)
+			next.ServeHTTP(w, withoutTrailer(r))
 			return
 		}
 		r.Header, r.Trailer = http.Header{}, nil // the connection keeps the request until it has closed
@@ -32,4 +33,28 @@ func limitHeaderFields(next http.Handler) http.Handler {
 		w.Header().Set("Connection", "close")
 		http.Error(w, "431 Request Header Fields Too Large", http.StatusRequestHeaderFieldsTooLarge)
 	})
+}
+
+// withoutTrailer returns a request that keeps no trailer. No route uses one, and net/http parses up to a thousand of
+// its fields into r at the end of a chunked body, whether announced or not.
+func withoutTrailer(r *http.Request) *http.Request {
+	if r.ContentLength >= 0 {
+		return r
+	}
+	r.Trailer = nil
+	clone := *r // net/http inspects the type of the original's body
+	clone.Body = trailerDiscarder{r.Body, r}
+	return &clone
+}
+
+// trailerDiscarder is the body of a request, whose trailer it discards.
+type trailerDiscarder struct {
+	io.ReadCloser
+	request *http.Request
+}
+
+func (d trailerDiscarder) Read(p []byte) (int, error) {
+	n, err := d.ReadCloser.Read(p)
+	d.request.Trailer = nil
+	return n, err
 }

@@ -238,8 +238,5 @@ func estimateHeaderBytes(r *http.Request) int64 {
 			n += len(v) + fieldOverhead
 		}
 	}
-	for name := range r.Trailer {
-		n += len(name) + fieldOverhead
-	}
 	return int64(n)
 }
