@@ -116,6 +116,9 @@ func (c *conn) executeBatch() {
 		if len(pending) > 0 && time.Since(start) > maxReplyDelay {
 			c.out.Flush()
 		}
+		if len(transactions) > 0 { // a rejection does not block, so thousands of connections could repeat this at once
+			c.awaitIOTurn()
+		}
 	}
 	c.account.release(b.held)
 	c.batch = pipelineBatch{pending: resetSlice(b.pending), transactions: resetSlice(b.transactions)}

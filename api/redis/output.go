@@ -16,8 +16,8 @@ const (
 	ioTurnsPerProcessor = 32
 )
 
-// newIOTurns returns the turns for sending replies and messages, and for the input of a crowd. One PUBLISH can cause
-// gigabytes of output on thousands of connections.
+// newIOTurns returns the turns for sending replies and messages, for the input of a crowd, and for each further part of
+// a pipeline. One PUBLISH can cause gigabytes of output on thousands of connections.
 func newIOTurns() *fairqueue.Semaphore {
 	return fairqueue.NewSemaphore(ioTurnsPerProcessor*runtime.GOMAXPROCS(0), "connections")
 }

@@ -40,6 +40,22 @@ func TestConnectionCommands_TakeTurnsByTheirNumber(t *testing.T) {
 	}
 }
 
+// The keyspace executes a script apart from its neighbours, as it does a command that it rejects.
+func TestPipeline_TakesTurnForEachFurtherPart(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetIOTurns(2, func() { turns.Add(1) })
+	c := h.open()
+	c.send("GET k\r\nEVAL return 0\r\nGET k\r\n")
+	for range 3 {
+		c.expect("null")
+	}
+	if got := turns.Load(); got != 2 {
+		t.Errorf("three parts took %d turns, want 2", got)
+	}
+}
+
 func TestInput_OfCrowdTakesTurns(t *testing.T) {
 	t.Parallel()
 	h := start(t)
