@@ -46,10 +46,22 @@ func (k *authenticatedApp) acquireSlot(
 	return release, nil
 }
 
-// slotFlow gives deletions a flow of their own, so that a logout waits behind no other commands of its application.
+// maxLogoutKeys is far more than a session library deletes at a logout.
+const maxLogoutKeys = 64
+
+// mayBeLogout reports whether tx only deletes, and only a few keys.
+func mayBeLogout(tx *fsmpb.Transaction) bool {
+	keys := 0
+	for _, op := range tx.Operations {
+		keys += len(op.Args)
+	}
+	return keys <= maxLogoutKeys && batching.OnlyDeletes(tx)
+}
+
+// slotFlow gives logouts a flow of their own, so that they wait behind no other commands of their application.
 func (k *authenticatedApp) slotFlow(tx *fsmpb.Transaction) string {
-	if batching.OnlyDeletes(tx) {
-		return k.name + " deletions"
+	if mayBeLogout(tx) {
+		return k.name + " logouts"
 	}
 	return k.name
 }

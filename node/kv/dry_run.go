@@ -7,7 +7,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -70,8 +69,8 @@ func (k *authenticatedApp) dryRunExpensive(ctx context.Context, tx *fsmpb.Transa
 
 func (k *authenticatedApp) dryRunInSlot(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
 	slots := k.service.expensiveSlots
-	if batching.OnlyDeletes(tx) { // or one application's two flows could hold all slots
-		slots = k.service.expensiveDeletionSlots
+	if mayBeLogout(tx) { // or one application's two flows could hold all slots
+		slots = k.service.expensiveLogoutSlots
 	}
 	releaseSlot, err := k.acquireSlot(ctx, slots, tx)
 	if err != nil {

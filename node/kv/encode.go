@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -37,6 +38,57 @@ func (k *authenticatedApp) newEncoder(loaded []*fsmpb.LoadedSession) (commandEnc
 	}
 	c, err := k.service.classifierOf(settings)
 	return commandEncoder{authenticatedApp: k, sessionKeyClassifier: c, loaded: loaded}, err
+}
+
+// The cost of encoding is measured in bytes.
+const (
+	// argumentBytes take as long to encode as an empty argument.
+	argumentBytes = 64
+	// maxQuickEncodeBytes take under a millisecond. A larger transaction is a long computation.
+	maxQuickEncodeBytes = 256 << 10
+)
+
+func encodingCost(t contract.Transaction) (bytes int) {
+	for _, c := range t.Commands {
+		bytes += argumentBytes // its name
+		for _, arg := range c.Args {
+			bytes += argumentBytes + len(arg)
+		}
+	}
+	return bytes
+}
+
+// encodeBatch encodes one or more leading transactions of a pipeline, or returns the error of the first. That one must
+// have no script.
+func (e *commandEncoder) encodeBatch(
+	ctx context.Context, pipeline []contract.Transaction,
+) (batch []*fsmpb.Transaction, _ error) {
+	if encodingCost(pipeline[0]) > maxQuickEncodeBytes {
+		release, err := e.service.processors.AcquireAsMember(ctx, e.name, computesEncode)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+		e.decoder.hasProcessor = true
+	}
+	cost := 0
+	for _, t := range pipeline[:min(len(pipeline), maxBatchTransactions)] {
+		cost += encodingCost(t)
+		if len(batch) > 0 && (hasScript(t) || cost > maxQuickEncodeBytes) {
+			break
+		}
+		tx, err := e.encodeTransaction(t)
+		if err != nil && len(batch) == 0 {
+			return nil, err
+		} else if err != nil {
+			break
+		}
+		batch = append(batch, tx)
+		if e.bytes > maxBatchBytes || isFlushDBOrFlushAll(t) || isLargeDel(t) {
+			break
+		}
+	}
+	return batch, nil
 }
 
 // encodeTransactionHeader returns a transaction without its operations.

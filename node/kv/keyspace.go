@@ -89,21 +89,9 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction
 	if err := c.admit(ctx, pipeline[0]); err != nil {
 		return failedOutcomes(err, 1)
 	}
-	var batch []*fsmpb.Transaction
-	for _, t := range pipeline[:min(len(pipeline), maxBatchTransactions)] {
-		if hasScript(t) {
-			break
-		}
-		tx, err := e.encodeTransaction(t)
-		if err != nil && len(batch) == 0 {
-			return failedOutcomes(err, 1)
-		} else if err != nil {
-			break
-		}
-		batch = append(batch, tx)
-		if e.bytes > maxBatchBytes || isFlushDBOrFlushAll(t) || isLargeDel(t) {
-			break
-		}
+	batch, err := e.encodeBatch(ctx, pipeline)
+	if err != nil {
+		return failedOutcomes(err, 1)
 	}
 	return c.runTransactions(ctx, batch)
 }

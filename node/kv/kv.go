@@ -35,17 +35,17 @@ type Service struct {
 	fsm    *fsm.Machine
 	log    core.Log
 
-	processors             *fairqueue.Semaphore
-	quickSlots             *fairqueue.Semaphore
-	expensiveSlots         *fairqueue.Semaphore
-	expensiveDeletionSlots *fairqueue.Semaphore
-	classifiers            sync.Map // application name → *classifier
-	applicationKeys        appKeyTouchSchedule
-	incidents              unreplicatedIncidentCounts
-	scriptQueues           scriptQueues
-	decodeSlots            *fairqueue.Semaphore
-	compiled               scriptCache
-	scriptClock            scriptClock
+	processors           *fairqueue.Semaphore
+	quickSlots           *fairqueue.Semaphore
+	expensiveSlots       *fairqueue.Semaphore
+	expensiveLogoutSlots *fairqueue.Semaphore
+	classifiers          sync.Map // application name → *classifier
+	applicationKeys      appKeyTouchSchedule
+	incidents            unreplicatedIncidentCounts
+	scriptQueues         scriptQueues
+	decodeSlots          *fairqueue.Semaphore
+	compiled             scriptCache
+	scriptClock          scriptClock
 }
 
 // New returns a Service that reads from m, and uses requests and l to access the replicated log.
@@ -54,7 +54,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
 		processors:  newProcessors(), quickSlots: newQuickSlots(),
-		expensiveSlots: newExpensiveSlots(), expensiveDeletionSlots: newExpensiveSlots(),
+		expensiveSlots: newExpensiveSlots(), expensiveLogoutSlots: newExpensiveSlots(),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

@@ -11,17 +11,18 @@ import (
 const (
 	computesScript = "script"
 	computesDryRun = "dry run"
+	computesEncode = "encode"
 	computesDecode = "decode"
 	computesReport = "report"
 )
 
 // newProcessors returns the limit on an application's long computations: half of the processors, and at least one.
 //
-// Each kind also has a pool of slots for all applications, which bounds its memory. Go's scheduler has no priorities,
+// Most kinds also have a pool of slots for all applications, which bounds its memory. Go's scheduler has no priorities,
 // so an application that filled its part of every pool would leave apply a fraction of a processor.
 //
-// A script can decode. To avoid a deadlock, a request therefore acquires in this order: a slot for scripts or expensive
-// commands, a processor, a slot for decoding or reports.
+// A script or an encoding can decode. To avoid a deadlock, a request therefore acquires in this order: a slot for
+// scripts or expensive commands, a processor, a slot for decoding or reports.
 func newProcessors() *fairqueue.Semaphore {
 	return fairqueue.NewFlowLimit(max(1, runtime.GOMAXPROCS(0)/2), "long computations of this application")
 }

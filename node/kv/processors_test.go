@@ -1,7 +1,9 @@
 package kv_test
 
 import (
+	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -46,6 +48,7 @@ func TestProcessors_AreSharedByAllLongComputationsOfOneApplication(t *testing.T)
 		kv.HoldProcessors(t, shop, 0)
 		long := [][]string{
 			{"eval", "return 1", "0"}, {"sintercard", "2", "set", "set"}, {"set", djangoKey, djangoSession(100_000)},
+			{"set", "cache", strings.Repeat("x", 300<<10)},
 		}
 		for _, command := range long {
 			if err := execCommand(t, shop, command...); session.CodeOf(err) != session.CodeOverloaded {
@@ -75,10 +78,18 @@ func TestProcessors_ScriptDecodesOnItsOwnProcessor(t *testing.T) {
 	})
 }
 
-func TestAdmission_ExpensiveDeletionsHaveOwnSlots(t *testing.T) {
+func TestAdmission_ExpensiveLogoutsHaveOwnSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		shop := openWithLargeSet(t, nodetest.New(t, nodetest.Options{}), "shop")
+		logout := []string{"del"}
+		for i := range 64 {
+			key := fmt.Sprintf("%s%02d", djangoKey[:len(djangoKey)-2], i)
+			if err := execCommand(t, shop, "set", key, djangoSession(1)); err != nil {
+				t.Fatal(err)
+			}
+			logout = append(logout, key)
+		}
 		kv.HoldExpensiveSlots(t, shop)
 		if err := execCommand(t, shop, "sintercard", "2", "set", "set"); session.CodeOf(err) != session.CodeOverloaded {
 			t.Errorf("an expensive read: got %v, want overloaded", err)
@@ -87,8 +98,11 @@ func TestAdmission_ExpensiveDeletionsHaveOwnSlots(t *testing.T) {
 		for i := range 500 {
 			del = append(del, strconv.Itoa(i))
 		}
-		if err := execCommand(t, shop, del...); err != nil {
-			t.Errorf("an expensive deletion: %v", err)
+		if err := execCommand(t, shop, del...); session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("a deletion of many keys: got %v, want overloaded", err)
+		}
+		if err := execCommand(t, shop, logout...); err != nil {
+			t.Errorf("the deletion of 64 sessions: %v", err)
 		}
 	})
 }
