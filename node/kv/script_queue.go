@@ -57,18 +57,19 @@ type scriptQueue = fairqueue.Queue[struct{}, *scriptCall]
 
 // scriptCall is one call of runScripts. Until done is closed, its fields belong to the queue's goroutine.
 type scriptCall struct {
+	ctx      context.Context
+	encoder  commandEncoder
 	pending  []*scriptJob
 	outcomes []fsm.TxOutcome
 	done     chan struct{}
 }
 
-// scriptJob is a transaction with scripts.
+// scriptJob is a transaction with scripts. It is small, because every connection can have maxBatchTransactions waiting.
 type scriptJob struct {
-	ctx     context.Context
 	call    *scriptCall
-	encoder commandEncoder
-	tx      contract.Transaction
-	draft   scriptExecution // the latest
+	tx      *contract.Transaction
+	replies []keyspace.Reply // of its latest run
+	err     error            // likewise
 }
 
 func errTooManyScripts() error { return fairqueue.ErrOverloaded("scripts") }
@@ -78,12 +79,12 @@ func errTooManyScripts() error { return fairqueue.ErrOverloaded("scripts") }
 func (k *authenticatedApp) runScripts(
 	ctx context.Context, e commandEncoder, pipeline []contract.Transaction,
 ) []fsm.TxOutcome {
-	call := &scriptCall{done: make(chan struct{})}
-	for _, t := range pipeline[:min(len(pipeline), maxBatchTransactions)] {
-		if !hasScript(t) {
+	call := &scriptCall{ctx: ctx, encoder: e, done: make(chan struct{})}
+	for i := range min(len(pipeline), maxBatchTransactions) {
+		if !hasScript(pipeline[i]) {
 			break
 		}
-		call.pending = append(call.pending, &scriptJob{ctx: ctx, call: call, encoder: e, tx: t})
+		call.pending = append(call.pending, &scriptJob{call: call, tx: &pipeline[i]})
 	}
 	if !k.enqueueScripts(ctx, scriptQueueName{k.hash, firstScriptKey(pipeline[0])}, call) {
 		return failedOutcomes(errTooManyScripts(), 1)
@@ -136,7 +137,7 @@ func (k *authenticatedApp) drainScriptQueue(name scriptQueueName) {
 // finish records the outcome of a job, which must be the first pending one of its call.
 func (job *scriptJob) finish(out fsm.TxOutcome) {
 	if out.Err == nil && !out.Aborted {
-		out.Replies = job.draft.replies
+		out.Replies = job.replies
 	}
 	job.call.outcomes = append(job.call.outcomes, out)
 	job.call.pending = job.call.pending[1:]
@@ -176,19 +177,19 @@ func (q *scriptQueues) returnCalls(name scriptQueueName, retriesUnderTicket bool
 // executeAndCommitScriptJobs runs the scripts of the leading jobs and tries to commit their writes. It returns the
 // outcomes of the jobs that finished, which may be none.
 func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket uint64) ([]fsm.TxOutcome, uint64) {
-	if err := jobs[0].draft.err; err != nil {
+	if err := jobs[0].err; err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
-	nowMS, err := k.awaitLinearizableRead(jobs[0].ctx)
+	nowMS, err := k.awaitLinearizableRead(jobs[0].call.ctx)
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
-	release, err := k.service.scriptQueues.slots.Acquire(jobs[0].ctx, k.name)
+	release, err := k.service.scriptQueues.slots.Acquire(jobs[0].call.ctx, k.name)
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
 	defer release()
-	releaseProcessor, err := k.service.processors.AcquireAsMember(jobs[0].ctx, k.name, computesScript)
+	releaseProcessor, err := k.service.processors.AcquireAsMember(jobs[0].call.ctx, k.name, computesScript)
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
@@ -201,7 +202,7 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 		release()
 	}
 	// the batch serves several clients, so no single one may cancel it
-	ctx, cancel := k.service.core.WithTimeout(context.WithoutCancel(jobs[0].ctx))
+	ctx, cancel := k.service.core.WithTimeout(context.WithoutCancel(jobs[0].call.ctx))
 	defer cancel()
 	outcomes, next, work := k.prepareScripts(ctx, batch, nowMS, ticket)
 	if next == stepReturn {
@@ -228,19 +229,20 @@ func (k *authenticatedApp) executeScriptsSpeculatively(
 	start := time.Now()
 	var work keyspace.Work
 	for _, job := range jobs {
-		if k.service.isTooLateToStart(job.ctx) {
-			job.draft = scriptExecution{err: errTooManyScripts()}
+		if k.service.isTooLateToStart(job.call.ctx) {
+			job.err = errTooManyScripts()
 			break
 		}
-		job.draft = scriptExecution{commandEncoder: job.encoder, draft: draft, clock: &k.service.scriptClock}
-		job.draft.decoder.hasProcessor = true
-		tx := job.draft.executeSpeculatively(job.ctx, job.tx)
-		if job.draft.err != nil {
+		run := scriptExecution{commandEncoder: job.call.encoder, draft: draft, clock: &k.service.scriptClock}
+		run.decoder.hasProcessor = true
+		tx := run.executeSpeculatively(job.call.ctx, *job.tx)
+		job.replies, job.err = run.replies, run.err
+		if job.err != nil {
 			break
 		}
 		batch = append(batch, tx)
-		bytes += job.draft.bytes
-		work += job.draft.work
+		bytes += run.bytes
+		work += run.work
 		if bytes > maxBatchBytes || work > fsm.MaxPipelineWork || time.Since(start) > draftTime {
 			break
 		}
