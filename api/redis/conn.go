@@ -230,12 +230,13 @@ func (c *conn) reserveCommandBytes(bytes int) bool {
 }
 
 // requestContext returns a context with the timeout for a service call. Consecutive calls share a context, to avoid one
-// timer per call.
+// timer per call. It ends when the node closes the connection, because an evicted one no longer counts towards any
+// limit.
 func (c *conn) requestContext() context.Context {
 	timeout := c.server.config.RequestTimeout
 	if deadline, ok := c.ctx.Deadline(); !ok || time.Until(deadline) < timeout*9/10 {
 		c.cancel()
-		c.ctx, c.cancel = context.WithTimeout(c.server.ctx, timeout)
+		c.ctx, c.cancel = context.WithTimeout(contract.WithDelivery(c.transport.raw.Context()), timeout)
 	}
 	return c.ctx
 }

@@ -67,7 +67,6 @@ func New(config Config, service Service) (*Server, error) {
 		},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.ctx = contract.WithDelivery(s.ctx)
 	var err error
 	if s.tls, err = s.config.loadTLS(); err != nil {
 		return nil, err

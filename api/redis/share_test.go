@@ -3,11 +3,13 @@ package redis_test
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // fourteenConnections leaves room for two more connections before AUTH. All clients are in one subnet.
@@ -70,6 +72,29 @@ func TestConnections_ClientWithoutKeyClosesNoApplication(t *testing.T) {
 	for _, w := range pool {
 		w.play("+PONG", "PING")
 	}
+}
+
+func TestConnections_EvictionCancelsWaitingCommand(t *testing.T) {
+	t.Parallel()
+	h := start(t, fourteenConnections, func(c *redis.Config) { c.RequestTimeout = time.Hour })
+	var began, waiting atomic.Int64
+	stop := make(chan struct{})
+	defer close(stop)
+	h.before.Store(new(func(ctx context.Context) error {
+		waiting.Add(1)
+		defer waiting.Add(-1)
+		began.Add(1)
+		select {
+		case <-ctx.Done():
+		case <-stop:
+		}
+		return contract.ErrNoQuorum()
+	}))
+	for i := range int64(20) {
+		h.open().send("GET k\r\n")
+		testutil.Eventually(t, "the command to wait", func() bool { return began.Load() > i })
+	}
+	testutil.Eventually(t, "no more waiting commands than connections", func() bool { return waiting.Load() <= 16 })
 }
 
 func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {

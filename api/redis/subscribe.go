@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"context"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -184,7 +185,9 @@ func (c *conn) dropSubscriptions() {
 	}
 	s.drain(func(messageDelivery) {})
 	c.onSubscriptionsChanged()
-	_ = s.registry.flushCounts(c.requestContext(), c.keyspace) // see unsubscribe
+	ctx, cancel := context.WithTimeout(c.server.ctx, c.server.config.RequestTimeout) // the connection may be closed
+	defer cancel()
+	_ = s.registry.flushCounts(ctx, c.keyspace) // see unsubscribe
 }
 
 func (c *conn) onSubscriptionsChanged() {
