@@ -58,7 +58,7 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 		// It may call the service several times.
 		c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
 	}
-	if r := c.Request(); !isCheck(r.Method, c.Path()) {
+	if r := c.Request(); !isCheck(r.Method, c.Path()) && !isProbe(c.Path()) {
 		ctx, slot := contract.WithRequestSlot(r.Context(), requestKind(r.Method))
 		defer slot.Release()
 		c.SetRequest(r.WithContext(rt.withTurns(ctx, r)))
@@ -86,6 +86,10 @@ func requestKind(method string) string {
 func isCheck(method, route string) bool {
 	return route == forwardauth.Path || (method == http.MethodGet && route == "/v1/session")
 }
+
+// isProbe reports whether a route reports the node's health. It is cheap, and a late response would take the node out of
+// its load balancer.
+func isProbe(route string) bool { return route == rest.PathLivez || route == rest.PathReadyz }
 
 // callWithRecover runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts
 // the connection.

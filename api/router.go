@@ -37,21 +37,22 @@ type router struct {
 	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 
-	rejections   fairqueue.RejectionPacer // of direct clients without a key
-	requestTurns *fairqueue.Semaphore     // by subnet
-	shedLog      loglimit.Limiter
+	rejections fairqueue.RejectionPacer // of direct clients without a key
+	turns      *subnetTurns
+	shedLog    loglimit.Limiter
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	c, forOperatorSocket := &s.config, kind == operatorSocket
 	h := &router{
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
-		requestTurns: newRequestTurns(),
+		turns: newSubnetTurns(),
 	}
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{
 		Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage,
 		ForbiddenPage: c.ForbiddenPage, AllowsSite: c.AllowsSite, SiteKeys: c.SiteKeys,
+		Authenticated: h.markAuthenticated,
 	}
 	h.rest = &rest.Handler{
 		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
@@ -61,7 +62,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
 		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve,
 		Document: document, DocumentSlots: fairqueue.NewSemaphore(2, "downloads"),
-		EventSlots: s.eventSlots,
+		EventSlots: s.eventSlots, Authenticated: h.markAuthenticated,
 	}
 	if !c.AdminListener || kind != publicListener {
 		h.rest.Metrics = s.metrics.scrape

@@ -6,21 +6,59 @@ import (
 	"net/http"
 	"net/netip"
 	"runtime"
+	"sync"
 
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// A short request can cost milliseconds, for example for a signature. So every request except a check takes a turn
-// whenever it becomes runnable: once it is complete, and after each read index. Routes need no code for that.
+// A short request can cost milliseconds, for example for a signature. So every request except a check or a probe
+// takes a turn whenever it becomes runnable: once it is complete, and after each read index. Routes need no code for
+// that.
 
 // requestTurns is the number of turns of each processor, of which one subnet gets half. Requests of 5 ms then keep
 // other goroutines waiting for 40 ms.
 const requestTurns = 16
 
-func newRequestTurns() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(requestTurns*runtime.GOMAXPROCS(0), "requests from this subnet")
+// busySubnetsFlow is the flow of all subnets that have recently sent many requests, but no valid key. A flood from
+// hundreds of subnets thus gets one share, and other clients do not wait for a turn of each.
+const busySubnetsFlow = "busy subnets"
+
+// subnetTurns shares a listener's turns between subnets. Its methods are safe for concurrent use.
+type subnetTurns struct {
+	slots *fairqueue.Semaphore
+
+	mu                        sync.Mutex
+	requests, authentications fairqueue.RecentAttempts
+}
+
+func newSubnetTurns() *subnetTurns {
+	return &subnetTurns{slots: fairqueue.NewSemaphore(requestTurns*runtime.GOMAXPROCS(0), "requests from this subnet")}
+}
+
+// countRequest returns the flow of a new request from subnet.
+func (t *subnetTurns) countRequest(subnet netip.Addr) (flow string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.requests.Add(subnet)
+	if t.requests.Tier(subnet) == fairqueue.HighestTier && t.authentications.Tier(subnet) == 0 {
+		return busySubnetsFlow
+	}
+	return subnet.String()
+}
+
+func (t *subnetTurns) countAuthentication(subnet netip.Addr) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.authentications.Add(subnet)
+}
+
+// markAuthenticated records that a request had a valid key or password, for its subnet's turns and TLS handshakes.
+func (rt *router) markAuthenticated(r *http.Request) {
+	rt.turns.countAuthentication(rt.subnetOf(r))
+	httpx.MarkAuthenticated(r)
 }
 
 // subnetOf returns the subnet of a request's client. Behind a trusted proxy, that is not the connection's.
@@ -30,12 +68,13 @@ func (rt *router) subnetOf(r *http.Request) netip.Addr {
 
 // withTurns returns ctx with the turns of the request's subnet.
 func (rt *router) withTurns(ctx context.Context, r *http.Request) context.Context {
-	flow := rt.subnetOf(r).String()
+	subnet := rt.subnetOf(r)
+	flow, member := rt.turns.countRequest(subnet), subnet.String()
 	return contract.WithTurns(ctx, func(ctx context.Context) error {
-		err := rt.requestTurns.TakeTurn(ctx, flow, rt.server.yield)
+		err := rt.turns.slots.TakeTurnAsMember(ctx, flow, member, rt.server.yield)
 		if err != nil && ctx.Err() == nil { // the client is still waiting
 			rt.shedLog.Log(rt.server.config.Logger, slog.LevelWarn, "shed",
-				"overloaded: rejecting the requests of a subnet that exceeds its share", "subnet", flow)
+				"overloaded: rejecting the requests of a subnet that exceeds its share", "subnet", member)
 		}
 		return err
 	})

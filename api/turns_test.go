@@ -36,6 +36,9 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newProxiedFixture(t, func(*api.Config) {})
 			h.service.SetHook(func(context.Context, string, contract.Call) error { return errThrottled })
+			for range 8 { // the flood's subnet counts as busy
+				h.do(r.from("10.0.0.1"))
+			}
 			var runnable atomic.Int64
 			idle := make(chan struct{})
 			h.server.SetYield(func() {
@@ -59,6 +62,45 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 	}
 }
 
+// The node is so busy that no turn ends.
+func TestTurns_FloodFromManySubnetsGetsOneShare(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newProxiedFixture(t, func(*api.Config) {})
+		page := request{method: "GET", target: "/v1/sessions"}
+		share := 8 * runtime.GOMAXPROCS(0)
+		flood := func(i int) request { return page.from(fmt.Sprintf("10.%d.%d.1", i/256, i%256)) }
+		const office = "172.16.0.1"
+		h.do(request{method: "GET", target: "/v1/session", key: h.user}.from(office))
+		for range 8 {
+			h.do(page.from(office))
+			for i := range 3 * share {
+				h.do(flood(i))
+			}
+		}
+		var runnable atomic.Int64
+		idle := make(chan struct{})
+		h.server.SetYield(func() {
+			runnable.Add(1)
+			<-idle
+		})
+		var clients sync.WaitGroup
+		for i := range 3 * share {
+			clients.Go(func() { h.do(flood(i)) })
+		}
+		synctest.Wait()
+		for _, client := range []string{office, "172.17.0.1"} {
+			clients.Go(func() { h.do(page.from(client)) })
+		}
+		synctest.Wait()
+		if got := int(runnable.Load()); got != share+2 {
+			t.Errorf("%d requests are runnable, want %d of the flood, one of a known subnet and one of a new one", got, share)
+		}
+		close(idle)
+		clients.Wait()
+	})
+}
+
 func TestTurns_LogNamesTheShedSubnet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -77,7 +119,7 @@ func TestTurns_LogNamesTheShedSubnet(t *testing.T) {
 			return cmp.Or(contract.TakeTurn(ctx), error(errThrottled))
 		})
 		var clients sync.WaitGroup
-		for range 8*runtime.GOMAXPROCS(0) + 1 {
+		for range 32 * runtime.GOMAXPROCS(0) {
 			clients.Go(func() { h.do(guessedLogin().from("10.0.7.9")) })
 		}
 		synctest.Wait()
@@ -90,12 +132,12 @@ func TestTurns_LogNamesTheShedSubnet(t *testing.T) {
 	})
 }
 
-func TestTurns_FollowTheReadIndexExceptInChecks(t *testing.T) {
+func TestTurns_FollowTheReadIndexExceptInChecksAndProbes(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
 	var turns atomic.Int64
 	h.server.SetYield(func() { turns.Add(1) })
-	for target, want := range map[string]int64{"/v1/session": 0, "/v1/sessions": 2} {
+	for target, want := range map[string]int64{"/v1/session": 0, "/readyz": 0, "/livez": 0, "/v1/sessions": 2} {
 		turns.Store(0)
 		if w := h.do(request{method: "GET", target: target, key: h.admin}); w.StatusCode != 200 || turns.Load() != want {
 			t.Errorf("%s: got %d after %d turns, want 200 after %d", target, w.StatusCode, turns.Load(), want)

@@ -9,7 +9,6 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
-	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -31,7 +30,7 @@ func (h *Handler) check(c echo.Context, call contract.Call, p apiv1.CheckParams)
 	if err != nil {
 		return err
 	}
-	httpx.MarkAuthenticated(c.Request())
+	h.Authenticated(c.Request())
 	return h.writeCheckResult(c, &call, &checked)
 }
 

@@ -48,6 +48,7 @@ type Handler struct {
 	RedisTLS     bool
 	OperatorHost string
 
+	Authenticated func(*http.Request)                               // is called after each successful check and login
 	Stopping      context.Context                                   // ends event streams when the listeners close
 	Ready         func(local bool) error                            // Service.Ready, or an error while the node drains
 	Metrics       http.Handler                                      // serves /metrics; nil = another listener does

@@ -46,7 +46,7 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 		}
 		return err
 	}
-	httpx.MarkAuthenticated(c.Request())
+	h.Authenticated(c.Request())
 	if setsCookie {
 		h.Cookies.SetIfSameOrigin(c.Response().Header(), c.Request(), &issued)
 	}

@@ -36,6 +36,9 @@ func (r *RecentAttempts) Tier(subnet netip.Addr) int {
 	return TierOf(int(r.newer[subnet] + r.older[subnet]))
 }
 
+// HighestTier is the tier of eight or more attempts.
+const HighestTier = 4
+
 // TierOf returns 0 for no attempts, 1 for one, 2 for two or three, 3 for four to seven, and 4 for more.
 func TierOf(attempts int) int { return bits.Len(uint(min(attempts, floodAttempts))) }
 

@@ -96,7 +96,12 @@ func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (r
 // The right number of slots depends on the computations and on the processor time that the node gets. So each slow turn
 // withholds a slot, and each fast one returns one.
 func (s *Semaphore) TakeTurn(ctx context.Context, flow string, yield func()) error {
-	release, err := s.Acquire(ctx, flow)
+	return s.TakeTurnAsMember(ctx, flow, "", yield)
+}
+
+// TakeTurnAsMember is TakeTurn for a flow whose members take turns within its share.
+func (s *Semaphore) TakeTurnAsMember(ctx context.Context, flow, member string, yield func()) error {
+	release, err := s.AcquireAsMember(ctx, flow, member)
 	if err != nil {
 		return err
 	}
