@@ -41,6 +41,13 @@ func TestAdmission_BusyApplicationLeavesProcessorToOthersAndItsLogouts(t *testin
 		if reply, err := nodetest.Exec(s, shop, "del", djangoKey); err != nil || reply.Int != 1 {
 			t.Errorf("a logout of the busy application: got %v and %v, want one deleted key", reply, err)
 		}
+		results := conn.Exec(t.Context(), []contract.Transaction{
+			{Commands: []contract.Command{{Name: "del", Args: []string{"missing"}}}},
+			{Commands: []contract.Command{{Name: "get", Args: []string{"k"}}}},
+		})
+		if len(results) != 2 || results[0].Err != nil || session.CodeOf(results[1].Err) != session.CodeOverloaded {
+			t.Errorf("a read behind a deletion: got %v, want only the read to be overloaded", results)
+		}
 	})
 }
 

@@ -10,11 +10,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// dryRunner runs consecutive transactions of a pipeline on this node's state. The cheap ones share one slot, which it
-// takes for the first of them. The caller must call releaseSlot before it waits for anything else.
+// dryRunner runs consecutive transactions of a pipeline on this node's state. Adjacent cheap ones of the same flow
+// share one slot. The caller must call releaseSlot before it waits for anything else.
 type dryRunner struct {
 	app     *authenticatedApp
 	release func() // nil without a slot
+	logouts bool   // the slot is one of the logouts' flow
 }
 
 func (r *dryRunner) releaseSlot() {
@@ -27,6 +28,10 @@ func (r *dryRunner) releaseSlot() {
 // runQuick gives up on an expensive transaction; see fsm.DryRunResult.Unfinished.
 func (r *dryRunner) runQuick(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
 	k := r.app
+	if isLogout := mayBeLogout(tx); isLogout != r.logouts {
+		r.releaseSlot()
+		r.logouts = isLogout
+	}
 	if r.release == nil {
 		var err error
 		if r.release, err = k.acquireSlot(ctx, k.service.quickSlots, tx); err != nil {
