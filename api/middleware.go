@@ -87,8 +87,8 @@ func isCheck(method, route string) bool {
 	return route == forwardauth.Path || (method == http.MethodGet && route == "/v1/session")
 }
 
-// isProbe reports whether a route reports the node's health. It is cheap, and a late response would take the node out of
-// its load balancer.
+// isProbe reports whether a route reports the node's health. It is cheap, and a late response would take the node out
+// of its load balancer.
 func isProbe(route string) bool { return route == rest.PathLivez || route == rest.PathReadyz }
 
 // callWithRecover runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts

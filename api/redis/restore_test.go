@@ -16,7 +16,8 @@ func TestRestore_ClosesConnectionsInsteadOfLoggingThemOut(t *testing.T) {
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE,
 	}
 	begin := &fsmpb.BeginImport{
-		Origin: "backup", History: 1, Version: 1, Restart: true, Policies: []*fsmpb.StoredPolicy{{Policy: policy, Version: 1}},
+		Origin: "backup", History: 1, Version: 1, Restart: true,
+		Policies: []*fsmpb.StoredPolicy{{Policy: policy, Version: 1}},
 	}
 	result, _, err := h.node.Log.Submit(t.Context(), &fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}})
 	if err != nil || result.GetRejection() != nil {

@@ -40,11 +40,11 @@ func (k *authenticatedApp) newEncoder(loaded []*fsmpb.LoadedSession) (commandEnc
 	return commandEncoder{authenticatedApp: k, sessionKeyClassifier: c, loaded: loaded}, err
 }
 
-// The cost of encoding is measured in bytes.
+// The cost of encoding is estimated by the bytes that it allocates.
 const (
-	// argumentBytes take as long to encode as an empty argument.
+	// argumentBytes covers the overhead of an argument: its slice header, its allocation, and the index of a key.
 	argumentBytes = 64
-	// maxQuickEncodeBytes take under a millisecond. A larger transaction is a long computation.
+	// maxQuickEncodeBytes is about one log entry. A larger transaction is a long computation.
 	maxQuickEncodeBytes = 256 << 10
 )
 

@@ -17,7 +17,7 @@ import (
 )
 
 // smallRequestBytes is the memory that a request may use for its header, body and response without the budget. The
-// limit on connections bounds the sum. A login fits, so a flood from many subnets, which can fill the budget, fails none.
+// limit on connections bounds the sum. A login fits, so it succeeds even if a flood has filled the budget.
 const smallRequestBytes = 16 << 10
 
 // BodyMemoryBudget limits the total bytes of the bodies that one router holds: request bodies being read or processed,
