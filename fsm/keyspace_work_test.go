@@ -47,16 +47,23 @@ func TestDryRunUnlocked_LetsApplyProceedAndSeesOneMoment(t *testing.T) {
 	}
 }
 
-// Both transactions are in one command, so a read that sees only the first has run while the second computed.
-func TestTransact_ExpensiveTransactionLetsReadsProceed(t *testing.T) {
-	t.Parallel()
-	a := newShop(t, fsm.Options{})
+// cheapThenScanningCommand returns a command with two transactions. The first increments "cheap". The second increments
+// "before" and "after" around a scan whose work grows with patternBytes. A read that sees only the first has run while
+// the second computed.
+func cheapThenScanningCommand(a *shop, patternBytes int) *fsmpb.Command {
 	a.done(operation("sadd", "text", strings.Repeat("a", 1<<16)))
-	scan := operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", 30)+"b")
+	scan := operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", patternBytes)+"b")
 	command := ofShop(operation("incr", "cheap"), 0)
 	pipeline := command.GetTransact()
 	pipeline.Transactions = append(pipeline.Transactions,
 		transaction(0, operation("incr", "before"), scan, operation("incr", "after")))
+	return command
+}
+
+func TestTransact_ExpensiveTransactionLetsReadsProceed(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	command := cheapThenScanningCommand(a, 30)
 
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
@@ -85,11 +92,7 @@ func TestTransact_ExpensiveTransactionLetsReadsProceed(t *testing.T) {
 func TestTransact_ModerateTransactionKeepsLock(t *testing.T) {
 	t.Parallel()
 	a := newShop(t, fsm.Options{})
-	a.done(operation("sadd", "text", strings.Repeat("a", 1<<16)))
-	scan := operation("sscan", "text", "0", "match", "*"+strings.Repeat("a", 10)+"b")
-	command := ofShop(operation("incr", "cheap"), 0)
-	pipeline := command.GetTransact()
-	pipeline.Transactions = append(pipeline.Transactions, transaction(0, scan, operation("incr", "after")))
+	command := cheapThenScanningCommand(a, 10)
 
 	ctx, stop := context.WithCancel(t.Context())
 	var reader sync.WaitGroup
