@@ -52,7 +52,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	forward := &forwardauth.Handler{
 		Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage,
 		ForbiddenPage: c.ForbiddenPage, AllowsSite: c.AllowsSite, SiteKeys: c.SiteKeys,
-		Authenticated: h.markAuthenticated,
+		OnAuthenticated: h.markAuthenticated,
 	}
 	h.rest = &rest.Handler{
 		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
@@ -62,7 +62,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
 		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve,
 		Document: document, DocumentSlots: fairqueue.NewSemaphore(2, "downloads"),
-		EventSlots: s.eventSlots, Authenticated: h.markAuthenticated,
+		EventSlots: s.eventSlots, OnAuthenticated: h.markAuthenticated,
 	}
 	if !c.AdminListener || kind != publicListener {
 		h.rest.Metrics = s.metrics.scrape

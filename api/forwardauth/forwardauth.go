@@ -52,8 +52,8 @@ type Handler struct {
 	// AllowsSite reports whether checks for a site can succeed. nil = for all sites.
 	AllowsSite func(session.Audience) bool
 	SiteKeys   bool // accept site keys, and ask programs for them
-	// Authenticated is called for each request with a valid key.
-	Authenticated func(*http.Request)
+	// OnAuthenticated is called for each request with a valid key.
+	OnAuthenticated func(*http.Request)
 }
 
 // Serve authorizes one request. The caller writes a returned error with WriteError.
@@ -67,7 +67,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	}
 	checked, err := h.authenticate(c.Request(), p)
 	if err == nil {
-		h.Authenticated(c.Request())
+		h.OnAuthenticated(c.Request())
 		err = authorize(&checked.CheckResult, p)
 	}
 	if err != nil {

@@ -48,15 +48,15 @@ type Handler struct {
 	RedisTLS     bool
 	OperatorHost string
 
-	Authenticated func(*http.Request)                               // is called after each successful check and login
-	Stopping      context.Context                                   // ends event streams when the listeners close
-	Ready         func(local bool) error                            // Service.Ready, or an error while the node drains
-	Metrics       http.Handler                                      // serves /metrics; nil = another listener does
-	Index         *apiv1.ServiceIndex                               // the response to GET /; nil = redirect to the console
-	Document      []byte                                            // openapi.yaml
-	DocumentSlots *fairqueue.Semaphore                              // for sending Document, by subnet
-	EventSlots    *fairqueue.Semaphore                              // for encoding the events of streams
-	ForwardAuth   func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
+	OnAuthenticated func(*http.Request)                               // follows each successful check and login
+	Stopping        context.Context                                   // ends event streams when the listeners close
+	Ready           func(local bool) error                            // Service.Ready, or an error while the node drains
+	Metrics         http.Handler                                      // serves /metrics; nil = another listener does
+	Index           *apiv1.ServiceIndex                               // the response to GET /; nil = redirect to the console
+	Document        []byte                                            // openapi.yaml
+	DocumentSlots   *fairqueue.Semaphore                              // for sending Document, by subnet
+	EventSlots      *fairqueue.Semaphore                              // for encoding the events of streams
+	ForwardAuth     func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
 }
 
 // Register adds all routes to e.

@@ -46,7 +46,7 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 		}
 		return err
 	}
-	h.Authenticated(c.Request())
+	h.OnAuthenticated(c.Request())
 	if setsCookie {
 		h.Cookies.SetIfSameOrigin(c.Response().Header(), c.Request(), &issued)
 	}
