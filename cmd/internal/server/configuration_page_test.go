@@ -97,7 +97,7 @@ func limitsTable() string {
 		{"Request body; without a key or in a non-REST protocol; over the operator socket",
 			size(int(a.MaxBodyBytes)) + "; " + size(int(a.MaxKeylessBodyBytes)) + "; " +
 				size(int(a.MaxOperatorBodyBytes))},
-		{"Total size of request and response bodies on a node",
+		{"Total size of HTTP requests and responses above 16 KiB on a node",
 			size(int(a.MaxHeldBytes)) + "; the slowest clients are disconnected first"},
 		{"Event subscribers per node", thousands(n.Subscribers)},
 		{"Request line and headers", size(a.MaxHeaderBytes)},

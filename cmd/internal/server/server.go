@@ -250,8 +250,8 @@ func (s *Server) SentinelAddress() string { return s.sentinelAddress }
 func (s *Server) Ready() error { return s.node.Ready(false) }
 
 // Shutdown drains the server: /readyz fails, the drain delay elapses, in-flight requests finish, leadership is
-// transferred, and everything is closed. Work that is still running when ctx is done is aborted. Later calls return the
-// first call's result.
+// transferred, and everything is closed. Work that is still running when ctx is done is aborted. Requests are aborted
+// up to 5 s before its deadline, with a warning instead of an error. Later calls return the first call's result.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.shutdown.Do(func() {
 		s.unwatch()
