@@ -52,7 +52,7 @@ type Handler struct {
 	Stopping        context.Context                                   // ends event streams when the listeners close
 	Ready           func(local bool) error                            // Service.Ready, or an error while the node drains
 	Metrics         http.Handler                                      // serves /metrics; nil = another listener does
-	Index           *apiv1.ServiceIndex                               // the response to GET /; nil = redirect to the console
+	Index           *apiv1.ServiceIndex                               // the response to GET /; nil redirects to /console
 	Document        []byte                                            // openapi.yaml
 	DocumentSlots   *fairqueue.Semaphore                              // for sending Document, by subnet
 	EventSlots      *fairqueue.Semaphore                              // for encoding the events of streams
