@@ -27,6 +27,8 @@ func startOnHangingDisks(t *testing.T) (*testCluster, []*hangingDisk) {
 	return startCluster(t, 3, func(i int, config *node.Config) {
 		disks[i] = &hangingDisk{released: make(chan struct{})}
 		config.Cluster.Faults.Disk = disks[i]
+		// A read index query may take a fifth of this, so no test can wait for one to time out.
+		config.RequestTimeout = 10 * waitTimeout
 	}), disks
 }
 
@@ -59,7 +61,8 @@ func TestHungDisk_LoginsContinue(t *testing.T) {
 	}
 }
 
-// The old leader cannot serve a read before it has written that an hour has passed, so reads go to the next leader.
+// The old leader cannot serve a read before it has written that an hour has passed. The read goes to the next leader
+// when that is elected, without waiting for its query to time out.
 func TestHungDisk_ReadsMoveToNextLeader(t *testing.T) {
 	t.Parallel()
 	c, disks := startOnHangingDisks(t)
@@ -71,14 +74,10 @@ func TestHungDisk_ReadsMoveToNextLeader(t *testing.T) {
 	}
 	disks[lead].hang(t)
 	c.advance(time.Hour)
-	began := time.Now()
-	if _, err := c.nodes[at].Peek(t.Context(), with(issued.Key)); session.CodeOf(
-		err,
-	) != session.CodeUnauthenticated {
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	if _, err := c.nodes[at].Peek(ctx, with(issued.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("half an hour idle, an hour passed: %v, want unauthenticated", err)
-	}
-	if took := time.Since(began); took > waitTimeout/10 { // one read index request may take a fifth
-		t.Errorf("the response took %v", took)
 	}
 }
 
