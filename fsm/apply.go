@@ -61,6 +61,7 @@ func (m *Machine) beginEntry(index uint64, e *fsmpb.Entry) {
 	m.applyLock.do(func() {
 		s.index = index
 		s.ClockMS = max(s.ClockMS, e.ClockMs)
+		m.clockMS.Store(s.ClockMS)
 		if e.WallOffsetMs != nil {
 			s.WallOffset = WallOffset(*e.WallOffsetMs)
 			m.publishSummary()

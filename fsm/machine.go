@@ -64,6 +64,7 @@ type Machine struct {
 	heapBytes        func() int64 // may be nil
 	observers        observers
 	summary          atomic.Pointer[Summary]
+	clockMS          atomic.Int64 // a copy of the state's, stored under the write lock
 }
 
 // stateOf returns the state of m. No field or method of Machine names that type, because the compiler instantiates
@@ -109,8 +110,8 @@ func withReadLock[T any](m *Machine, f func(s *state) T) T {
 	return f(stateOf(m))
 }
 
-// ClockMS is the replicated clock.
-func (m *Machine) ClockMS() int64 { return withReadLock(m, func(s *state) int64 { return s.ClockMS }) }
+// ClockMS is the replicated clock. It takes no lock, so that requests do not gather at it before they have a slot.
+func (m *Machine) ClockMS() int64 { return m.clockMS.Load() }
 
 // Index returns the log index of the last applied entry. It advances when Apply starts, so callers that wait for an
 // entry must wait for Apply to return.

@@ -129,7 +129,7 @@ func TestRestore_HoldsOneStateAndShowsNoPartialOne(t *testing.T) {
 	oneState := testutil.LiveHeapBytes() - empty
 	data, running := snapshotOf(t, a.m), a.m.Snapshot()
 	defer running.Release()
-	stored := make(chan int, 1)
+	stored, clockMS := make(chan int, 1), a.m.ClockMS()
 	err := a.m.Restore(readerWithHook(data, func() {
 		go func() { stored <- a.m.Stats().Sessions }()
 		if held := testutil.LiveHeapBytes() - empty - int64(cap(data)); held > oneState*3/4 {
@@ -137,6 +137,9 @@ func TestRestore_HoldsOneStateAndShowsNoPartialOne(t *testing.T) {
 		}
 		if !a.m.Summary().Loading {
 			t.Error("the summary does not say that the state is being loaded")
+		}
+		if got := a.m.ClockMS(); got != clockMS {
+			t.Errorf("while the state is locked, the clock is %d, want %d", got, clockMS)
 		}
 	}))
 	if err != nil || a.m.Summary().Loading {

@@ -20,9 +20,10 @@ type Summary struct {
 // gets a response while the state is locked.
 func (m *Machine) Summary() Summary { return *m.summary.Load() }
 
-// publishSummary updates the result of Summary. The caller holds the write lock.
+// publishSummary updates the results of Summary and ClockMS. The caller holds the write lock.
 func (m *Machine) publishSummary() {
 	s := stateOf(m)
+	m.clockMS.Store(s.ClockMS)
 	_, policy := s.policies.find(session.DefaultPolicyName)
 	next := Summary{
 		RestoreGeneration: s.history, FormatLevel: s.level, Seeded: policy != nil && policy.Version != 0,

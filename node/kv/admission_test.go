@@ -3,6 +3,7 @@ package kv_test
 import (
 	"context"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -47,6 +48,25 @@ func TestAdmission_BusyApplicationLeavesProcessorToOthersAndItsLogouts(t *testin
 		})
 		if len(results) != 2 || results[0].Err != nil || session.CodeOf(results[1].Err) != session.CodeOverloaded {
 			t.Errorf("a read behind a deletion: got %v, want only the read to be overloaded", results)
+		}
+	})
+}
+
+func TestAdmission_LongPipelineNeedsSlotBeforeEncoding(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		conn, err := s.OpenKeyspace(t.Context(), contract.Call{Key: newDjangoApplication(t, s, "shop")}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		kv.HoldQuickSlots(t, conn)
+		set := []contract.Transaction{{Commands: []contract.Command{{Name: "set", Args: []string{"k", "v"}}}}}
+		if err := conn.Exec(t.Context(), set)[0].Err; err != nil {
+			t.Errorf("one write: %v", err)
+		}
+		if err := conn.Exec(t.Context(), slices.Repeat(set, 100))[0].Err; session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("a hundred writes: got %v, want overloaded", err)
 		}
 	})
 }

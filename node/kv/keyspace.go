@@ -78,7 +78,7 @@ func (c *connKeyspace) execRetryingOnProfileChange(
 }
 
 func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction) []fsm.TxOutcome {
-	e, err := c.newEncoder(c.loaded)
+	e, err := c.newPipelineEncoder(ctx, pipeline)
 	if err != nil {
 		return failedOutcomes(err, 1)
 	}
@@ -94,6 +94,28 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction
 		return failedOutcomes(err, 1)
 	}
 	return c.runTransactions(ctx, batch)
+}
+
+// A pipeline with this many transactions, or whose first one has this encodingCost, takes 50 µs or more to encode.
+const (
+	longPipeline      = 16
+	longPipelineBytes = 16 << 10
+)
+
+// newPipelineEncoder makes a long pipeline wait for the state's lock in a quick slot. Thousands of connections would
+// otherwise gather at the lock during an apply, and then all encode at once, ahead of the next apply.
+func (c *connKeyspace) newPipelineEncoder(
+	ctx context.Context, pipeline []contract.Transaction,
+) (commandEncoder, error) {
+	if len(pipeline) < longPipeline && encodingCost(pipeline[0]) < longPipelineBytes {
+		return c.newEncoder(c.loaded)
+	}
+	release, err := c.service.quickSlots.Acquire(ctx, c.name)
+	if err != nil {
+		return commandEncoder{}, err
+	}
+	defer release()
+	return c.newEncoder(c.loaded)
 }
 
 // runTransactions executes a non-empty prefix of transactions without scripts: locally as far as they change nothing,

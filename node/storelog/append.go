@@ -180,7 +180,7 @@ func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiri
 	w.after = h.Number
 	w.recent = h.Recent
 	w.clockMS = l.clock.nowMS()
-	level := l.machine.FormatLevel()
+	level := l.machine.Summary().FormatLevel
 	if len(commands) > 0 {
 		l.number++
 		batch := batching.AppendEncodedBatch(nil, l.self.ID, 1, l.number, commands.Encoded())
