@@ -278,7 +278,7 @@ func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string, r
 
 func (l *Log) applyEntries(ctx context.Context, ids []string) error {
 	lag := newLagReporter(l.store)
-	defer lag.release(l.ctx)
+	defer lag.finish(l.ctx)
 	for len(ids) > 0 {
 		group := ids[:min(len(ids), entriesPerRead)]
 		entries, err := l.loadEntries(ctx, group)

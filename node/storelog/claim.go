@@ -22,9 +22,11 @@ func (c *claim) create(ctx context.Context) error {
 	return err
 }
 
+func (c *claim) isHeld() bool { return c.version != "" }
+
 // release deletes this server's record, if it has one.
 func (c *claim) release(ctx context.Context) {
-	if c.version != "" {
+	if c.isHeld() {
 		_ = c.store.Delete(ctx, c.name, c.version)
 		c.version = ""
 	}

@@ -19,28 +19,39 @@ const (
 	lagRetry = 100 * time.Millisecond
 	// lagPoll is how often a writer reads the record while it waits.
 	lagPoll = 10 * time.Millisecond
+	// maxLagRest limits how long the record outlasts a catch-up. It is half of the longest hold at the default timeout.
+	maxLagRest = 500 * time.Millisecond
 )
 
-// lagReporter creates the lag record during one catch-up. The caller must call release afterwards.
+// lagReporter creates the lag record during one catch-up. The caller must call finish afterwards.
 type lagReporter struct {
-	claim
-	untilReport time.Duration // in apply
+	claim       claim
+	applied     time.Duration // time in apply so far
+	reportAfter time.Duration // of applied
 }
 
 func newLagReporter(store Store) *lagReporter {
-	return &lagReporter{claim: claim{store: store, name: lagName}, untilReport: lagAfter}
+	return &lagReporter{claim: claim{store: store, name: lagName}, reportAfter: lagAfter}
 }
 
 // apply calls applyEntry, and first creates the record if the earlier entries have taken too long.
 func (r *lagReporter) apply(ctx context.Context, applyEntry func() error) error {
-	if r.untilReport <= 0 {
-		_ = r.create(ctx) // fails while any server's record exists
-		r.untilReport = lagRetry
+	if r.applied >= r.reportAfter {
+		_ = r.claim.create(ctx) // fails while any server's record exists
+		r.reportAfter = r.applied + lagRetry
 	}
 	began := time.Now()
 	err := applyEntry()
-	r.untilReport -= time.Since(began)
+	r.applied += time.Since(began)
 	return err
+}
+
+// finish deletes the record after as long a time as the catch-up took. Writers learn of a lag only some round trips
+// after it has begun. Without that rest, a request would meet a long catch-up in each of its steps.
+func (r *lagReporter) finish(ctx context.Context) {
+	if r.claim.isHeld() {
+		time.AfterFunc(min(r.applied, maxLagRest), func() { r.claim.release(ctx) })
+	}
 }
 
 // chargeFlows follows the delivery of a batch.

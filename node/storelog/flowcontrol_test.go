@@ -55,6 +55,28 @@ func TestFlowControl_ExpensiveWritesWaitForLaggingServer(t *testing.T) {
 	})
 }
 
+func TestFlowControl_LagRecordOutlastsCatchUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		writer := start(t, store, nil)
+		slow := newServer(t, store, nil)
+		slow.confirm(t)
+		for i := range 20 {
+			writer.submit(t, policy(named("p", i)))
+		}
+		slow.applyTime = 10 * time.Millisecond
+		slow.confirm(t)
+		for _, want := range []bool{true, false} {
+			time.Sleep(150 * time.Millisecond)
+			records, _, err := store.Get(t.Context(), "lag")
+			if err != nil || (records[0].Version != "") != want {
+				t.Errorf("after a catch-up of 200 ms: got %v and %v, want a record: %v", records, err, want)
+			}
+		}
+	})
+}
+
 func TestFlowControl_LagHoldsOnlyExpensiveGroup(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
