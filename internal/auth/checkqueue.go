@@ -26,9 +26,9 @@ const checkCost = time.Millisecond
 //  2. Within both classes, subnets form tiers by their recent attempts, and each tier gets half the turns of the one
 //     before. From a known network, only unsuccessful attempts count. A flood from many subnets soon has the last tier
 //     to itself, so it locks out neither a user from another subnet nor that user's next attempts.
-//  3. Within each tier, subnets (IPv4 /24, IPv6 /48) take turns, as do the networks within a subnet (IPv4 address,
-//     IPv6 /64), and the users within a network. A user can make many networks known, so from the third on,
-//     one user's checks share a single turn.
+//  3. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
+//     within a subnet (address, /64), and the users within a network. A user can make many networks known, so from the
+//     third on, one user's checks share a single turn.
 //  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
 //
@@ -163,7 +163,7 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 		q.admitLocked(w)
 		return
 	}
-	tier := q.recent.Tier(w.subnet)
+	tier := q.tierLocked(w)
 	path, cost := q.pathLocked(w, tier), checkCost<<tier
 	// Known callers get more than the equal share that the queue's estimate assumes, and only the count limits them.
 	if !w.known && !q.waiting.Admits(ctx, path, cost) {
@@ -178,7 +178,15 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	w.item = q.waiting.Push(path, cost, w)
 }
 
-// repeatedNames takes the place of a subnet in the paths of users who have many pending checks.
+// tierLocked does not count a flood from the same ISP against a known network.
+func (q *PasswordCheckQueue) tierLocked(w *waiter) int {
+	if w.known {
+		return q.recent.Tier(w.subnet)
+	}
+	return q.recent.TierInAllocation(w.subnet)
+}
+
+// repeatedNames takes the place of an allocation in the paths of users who have many pending checks.
 type repeatedNames struct{}
 
 // maxSharesPerUser is how many pending checks of one user count towards their subnets.
@@ -186,9 +194,9 @@ const maxSharesPerUser = 2
 
 func (q *PasswordCheckQueue) pathLocked(w *waiter, tier int) []any {
 	if w.known && q.pending[w.user] > maxSharesPerUser {
-		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet}
+		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet, w.network}
 	}
-	return []any{w.known, tier, w.subnet, w.network, w.user}
+	return []any{w.known, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
 }
 
 // rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.

@@ -221,7 +221,7 @@ func TestCheckQueue_EvictsRandomWaiter(t *testing.T) {
 		var rejected [callers]atomic.Bool
 		for i := range callers {
 			go func() {
-				_, err := queue.Acquire(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, 0, byte(i), 1}), User: "ann"})
+				_, err := queue.Acquire(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i), 0, 1}), User: "ann"})
 				rejected[i].Store(session.CodeOf(err) == session.CodeOverloaded)
 			}()
 			synctest.Wait()
@@ -360,12 +360,12 @@ func TestCheckQueue_Busy(t *testing.T) {
 	}
 }
 
-// flood keeps one check pending from each of 200 subnets, and returns after the given time.
+// flood keeps one check pending from each of 200 allocations, and returns after the given time.
 func flood(ctx context.Context, queue *auth.PasswordCheckQueue, caller func(n int) auth.Caller, d time.Duration) {
 	for i := range 200 {
 		go func() {
 			c := caller(i)
-			c.Address = netip.AddrFrom4([4]byte{10, 0, byte(i), 1})
+			c.Address = netip.AddrFrom4([4]byte{10, byte(i), 0, 1})
 			for ctx.Err() == nil {
 				_ = check(ctx, queue, c)
 				time.Sleep(100 * time.Millisecond)
@@ -451,6 +451,64 @@ func TestCheckQueue_FloodSparesManyNewSubnetsAtOnce(t *testing.T) {
 		stop()
 		time.Sleep(time.Second)
 	})
+}
+
+// Every attempt comes from another /48 of the allocations, which have far more than the queue remembers.
+func TestCheckQueue_FloodOfFreshSubnetsSparesOtherAllocations(t *testing.T) {
+	t.Parallel()
+	for allocations, start := range map[int]time.Duration{1: 100 * time.Millisecond, 100: 15 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			queue := auth.NewPasswordCheckQueue(1, 256)
+			ctx, stop := context.WithCancel(t.Context())
+			var attempts atomic.Int64
+			for range 400 {
+				go func() {
+					for ctx.Err() == nil {
+						n := int(attempts.Add(1))
+						address := at(fmt.Sprintf("3fff:%x:%x::1", n%allocations, n/allocations%0x10000))
+						_ = check(ctx, queue, auth.Caller{Address: address, User: fmt.Sprint("guess", n)})
+						time.Sleep(100 * time.Millisecond)
+					}
+				}()
+			}
+			time.Sleep(start)
+			for i := range 20 {
+				other := auth.Caller{Address: at(fmt.Sprintf("2001:db8:%x::1", i)), User: "ann"}
+				if err := check(t.Context(), queue, other); err != nil {
+					t.Errorf("login %d beside %d allocations: %v", i, allocations, err)
+				}
+			}
+			stop()
+			time.Sleep(time.Second)
+		})
+	}
+}
+
+func TestHasher_SlotRestsOnlyOnBusyNode(t *testing.T) {
+	t.Parallel()
+	const hashTime = 30 * time.Millisecond
+	for pass, want := range map[time.Duration]time.Duration{0: 2 * hashTime, time.Millisecond: 3 * hashTime} {
+		synctest.Test(t, func(t *testing.T) {
+			cheap := auth.Argon2Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
+			h, err := auth.NewHasher(auth.HasherConfig{Params: cheap, Concurrent: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait() // for the decoy's slot
+			h.BeforeHash(func() { time.Sleep(hashTime) })
+			h.SetYield(func() { time.Sleep(pass) })
+			began := time.Now()
+			for range 2 {
+				if _, err := h.Hash(t.Context(), "password"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := time.Since(began); got != want {
+				t.Errorf("with passes of %v, two hashes took %v of simulated time, want %v", pass, got, want)
+			}
+			time.Sleep(2 * hashTime) // for the second rest
+		})
+	}
 }
 
 func TestHasher_UnknownNetworksLeaveOneSlot(t *testing.T) {

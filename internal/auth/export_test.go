@@ -38,3 +38,6 @@ func (h *Hasher) BeforeHash(f func()) {
 		return derive(password, salt, iterations, memoryKiB, parallelism, bytes)
 	}
 }
+
+// SetYield replaces runtime.Gosched.
+func (h *Hasher) SetYield(yield func()) { h.yield = yield }

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/crypto/argon2"
 
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -59,6 +60,7 @@ type Hasher struct {
 	waiting      atomic.Int64
 	maxWaiting   int64
 	decoy        string
+	yield        func() // runtime.Gosched
 	// argon2.IDKey
 	derive func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte
 }
@@ -98,6 +100,7 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		slots:        make(chan struct{}, c.Concurrent),
 		unknownSlots: make(chan struct{}, max(1, c.Concurrent-1)),
 		maxWaiting:   int64(c.Waiting),
+		yield:        runtime.Gosched,
 		derive:       argon2.IDKey,
 	}
 	var err error
@@ -199,17 +202,55 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
+// maxRest limits the rest of a slot after a hash that was slow because the node is busy.
+const maxRest = 200 * time.Millisecond
+
+// compute returns once it has the hash. On a busy node its slot then rests for as long as the hash took, because hashes
+// can otherwise occupy every processor.
 func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Argon2Params) ([]byte, error) {
-	if caller, ok := ctx.Value(callerKey{}).(Caller); ok && !caller.Known {
-		select { // the PasswordCheckQueue bounds these waiters
-		case h.unknownSlots <- struct{}{}:
-			defer func() { <-h.unknownSlots }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	release, err := h.acquireSlot(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if h.waiting.Add(1) > h.maxWaiting {
-		h.waiting.Add(-1)
+	began := time.Now()
+	defer func() {
+		go func() {
+			fairqueue.YieldWhileBusy(min(time.Since(began), maxRest), h.yield)
+			release()
+		}()
+	}()
+	sum := h.derive([]byte(password), salt, p.Iterations, p.MemoryKiB, p.Parallelism, hashBytes)
+	if rest := h.timingEqualizationCost(p); rest.MemoryKiB > 0 {
+		h.derive([]byte(password), salt, rest.Iterations, rest.MemoryKiB, rest.Parallelism, hashBytes)
+	}
+	return sum, nil
+}
+
+// acquireSlot waits for a slot that the caller of ctx may use; see WithCaller.
+func (h *Hasher) acquireSlot(ctx context.Context) (release func(), err error) {
+	if caller, ok := ctx.Value(callerKey{}).(Caller); !ok || caller.Known {
+		return h.acquireAnySlot(ctx)
+	}
+	select { // the PasswordCheckQueue bounds these waiters
+	case h.unknownSlots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	releaseSlot, err := h.acquireAnySlot(ctx)
+	if err != nil {
+		<-h.unknownSlots
+		return nil, err
+	}
+	return func() {
+		releaseSlot()
+		<-h.unknownSlots
+	}, nil
+}
+
+func (h *Hasher) acquireAnySlot(ctx context.Context) (release func(), err error) {
+	waiting := h.waiting.Add(1)
+	defer h.waiting.Add(-1)
+	if waiting > h.maxWaiting {
 		return nil, &session.Error{
 			Code:       session.CodeOverloaded,
 			Message:    "too many logins are waiting for their password check",
@@ -218,17 +259,10 @@ func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Ar
 	}
 	select {
 	case h.slots <- struct{}{}:
-		h.waiting.Add(-1)
+		return func() { <-h.slots }, nil
 	case <-ctx.Done():
-		h.waiting.Add(-1)
 		return nil, ctx.Err()
 	}
-	defer func() { <-h.slots }()
-	sum := h.derive([]byte(password), salt, p.Iterations, p.MemoryKiB, p.Parallelism, hashBytes)
-	if rest := h.timingEqualizationCost(p); rest.MemoryKiB > 0 {
-		h.derive([]byte(password), salt, rest.Iterations, rest.MemoryKiB, rest.Parallelism, hashBytes)
-	}
-	return sum, nil
 }
 
 // phcHash is a hash in the PHC string format: $argon2id$v=19$m=19456,t=2,p=1$salt$hash.

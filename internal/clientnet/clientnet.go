@@ -13,6 +13,10 @@ const (
 	// IPv4 /24, the smallest prefix routed on the internet.
 	subnetPrefixBits6 = 48
 	subnetPrefixBits4 = 24
+	// allocationPrefixBits6 is the least that a registry allocates to an ISP (RIPE-738, section 4.3). Many IPv4
+	// allocations are as large as the former class B.
+	allocationPrefixBits6 = 32
+	allocationPrefixBits4 = 16
 )
 
 // Network returns the part of an address that identifies one caller: the whole IPv4 address, or the IPv6 /64. An
@@ -22,6 +26,12 @@ func Network(a netip.Addr) netip.Addr { return maskAddr(a, callerPrefixBits, 32)
 // Subnet returns the prefix that one customer may control entirely: the IPv4 /24 or the IPv6 /48. An invalid address
 // stays invalid.
 func Subnet(a netip.Addr) netip.Addr { return maskAddr(a, subnetPrefixBits6, subnetPrefixBits4) }
+
+// Allocation returns the prefix that an ISP may control entirely: the IPv4 /16 or the IPv6 /32. An invalid address stays
+// invalid.
+func Allocation(a netip.Addr) netip.Addr {
+	return maskAddr(a, allocationPrefixBits6, allocationPrefixBits4)
+}
 
 func maskAddr(a netip.Addr, bits6, bits4 int) netip.Addr {
 	a = a.Unmap().WithZone("")

@@ -39,3 +39,14 @@ func TestSubnet(t *testing.T) {
 		t.Errorf("the subnet of no address: got %s", got)
 	}
 }
+
+func TestAllocation(t *testing.T) {
+	t.Parallel()
+	for address, want := range map[string]string{
+		"192.0.2.7": "192.0.0.0", "::ffff:198.51.100.7": "198.51.0.0", "2001:db8:ffff::1": "2001:db8::",
+	} {
+		if got := clientnet.Allocation(netip.MustParseAddr(address)); got != netip.MustParseAddr(want) {
+			t.Errorf("the allocation of %s: got %s, want %s", address, got, want)
+		}
+	}
+}

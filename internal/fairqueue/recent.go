@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"net/netip"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 )
 
 const (
@@ -13,6 +15,9 @@ const (
 	maxRecentSubnets = 1 << 14
 	// floodAttempts is the number of recent attempts from which subnets are no longer told apart.
 	floodAttempts = 8
+	// subnetsPerAttempt is how many recent subnets of an allocation count as one attempt of each of its subnets. With
+	// maxRecentSubnets, that recognizes a flood of fresh subnets from up to 256 allocations.
+	subnetsPerAttempt = 64
 )
 
 // RecentAttempts groups subnets into tiers by their attempts of the last 5 to 10 minutes. A queue that shares its
@@ -20,20 +25,38 @@ const (
 // concurrent use.
 type RecentAttempts struct {
 	// When the newer generation is full or old, the older one is dropped.
-	newer, older map[netip.Addr]uint8
+	newer, older generation
 	rotatedAt    time.Time // when newer was created
+}
+
+type generation struct {
+	attempts map[netip.Addr]uint8  // by subnet
+	subnets  map[netip.Addr]uint16 // number of keys in attempts, by clientnet.Allocation
 }
 
 // Add counts an attempt of subnet.
 func (r *RecentAttempts) Add(subnet netip.Addr) {
 	r.dropOlderGeneration()
-	r.newer[subnet] = min(r.newer[subnet]+1, floodAttempts)
+	attempts := r.newer.attempts[subnet]
+	if attempts == 0 {
+		r.newer.subnets[clientnet.Allocation(subnet)]++
+	}
+	r.newer.attempts[subnet] = min(attempts+1, floodAttempts)
 }
 
 // Tier returns TierOf the recent attempts of subnet.
 func (r *RecentAttempts) Tier(subnet netip.Addr) int {
 	r.dropOlderGeneration()
-	return TierOf(int(r.newer[subnet] + r.older[subnet]))
+	return TierOf(int(r.newer.attempts[subnet] + r.older.attempts[subnet]))
+}
+
+// TierInAllocation is Tier, or higher if many subnets of the same clientnet.Allocation have recent attempts. An
+// IPv6 allocation has more subnets than can be remembered, so each attempt of its flood would look like a first one.
+func (r *RecentAttempts) TierInAllocation(subnet netip.Addr) int {
+	own := r.Tier(subnet)
+	allocation := clientnet.Allocation(subnet)
+	subnets := max(r.newer.subnets[allocation], r.older.subnets[allocation])
+	return max(own, TierOf(int(subnets)/subnetsPerAttempt))
 }
 
 // HighestTier is the tier of eight or more attempts.
@@ -44,12 +67,13 @@ func TierOf(attempts int) int { return bits.Len(uint(min(attempts, floodAttempts
 
 func (r *RecentAttempts) dropOlderGeneration() {
 	age := time.Since(r.rotatedAt)
-	if age < recentWindow && len(r.newer) < maxRecentSubnets {
+	if age < recentWindow && len(r.newer.attempts) < maxRecentSubnets {
 		return
 	}
 	r.older = r.newer
 	if age >= 2*recentWindow {
-		r.older = nil
+		r.older = generation{}
 	}
-	r.newer, r.rotatedAt = map[netip.Addr]uint8{}, time.Now()
+	r.newer = generation{attempts: map[netip.Addr]uint8{}, subnets: map[netip.Addr]uint16{}}
+	r.rotatedAt = time.Now()
 }
