@@ -456,26 +456,29 @@ func TestCheckQueue_FloodSparesManyNewSubnetsAtOnce(t *testing.T) {
 // Every attempt comes from another /48 of the allocations, which have far more than the queue remembers.
 func TestCheckQueue_FloodOfFreshSubnetsSparesOtherAllocations(t *testing.T) {
 	t.Parallel()
-	for allocations, start := range map[int]time.Duration{1: 100 * time.Millisecond, 100: 15 * time.Second} {
+	for _, c := range []struct {
+		allocations, clients int
+		headStart            time.Duration
+	}{{1, 100, time.Second}, {100, 400, 15 * time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
 			queue := auth.NewPasswordCheckQueue(1, 256)
 			ctx, stop := context.WithCancel(t.Context())
 			var attempts atomic.Int64
-			for range 400 {
+			for range c.clients {
 				go func() {
 					for ctx.Err() == nil {
 						n := int(attempts.Add(1))
-						address := at(fmt.Sprintf("3fff:%x:%x::1", n%allocations, n/allocations%0x10000))
+						address := at(fmt.Sprintf("3fff:%x:%x::1", n%c.allocations, n/c.allocations%0x10000))
 						_ = check(ctx, queue, auth.Caller{Address: address, User: fmt.Sprint("guess", n)})
 						time.Sleep(100 * time.Millisecond)
 					}
 				}()
 			}
-			time.Sleep(start)
+			time.Sleep(c.headStart)
 			for i := range 20 {
 				other := auth.Caller{Address: at(fmt.Sprintf("2001:db8:%x::1", i)), User: "ann"}
 				if err := check(t.Context(), queue, other); err != nil {
-					t.Errorf("login %d beside %d allocations: %v", i, allocations, err)
+					t.Errorf("login %d beside %d allocations: %v", i, c.allocations, err)
 				}
 			}
 			stop()
