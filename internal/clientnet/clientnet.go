@@ -27,8 +27,8 @@ func Network(a netip.Addr) netip.Addr { return maskAddr(a, callerPrefixBits, 32)
 // stays invalid.
 func Subnet(a netip.Addr) netip.Addr { return maskAddr(a, subnetPrefixBits6, subnetPrefixBits4) }
 
-// Allocation returns the prefix that an ISP may control entirely: the IPv4 /16 or the IPv6 /32. An invalid address stays
-// invalid.
+// Allocation returns the prefix that an ISP may control entirely: the IPv4 /16 or the IPv6 /32. An invalid address
+// stays invalid.
 func Allocation(a netip.Addr) netip.Addr {
 	return maskAddr(a, allocationPrefixBits6, allocationPrefixBits4)
 }
