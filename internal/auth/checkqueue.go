@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -18,17 +20,26 @@ const reservedShare = 4
 // checkCost is the cost of a check of the first tier. It doubles with each tier; only the ratios matter.
 const checkCost = time.Millisecond
 
+const (
+	// resetInterval is how often one user's successful logins can reset the attempts of a subnet. An attacker with an
+	// account thus gains at most eight attempts a minute in the first tiers.
+	resetInterval = time.Minute
+	// maxRecentResets limits the users whose last reset is remembered.
+	maxRecentResets = 4096
+)
+
 // PasswordCheckQueue limits concurrent and waiting password checks. It schedules callers by origin, so that a flood of
 // wrong passwords delays only itself:
 //
 //  1. Callers from known networks go first. A quarter of the slots is reserved for them, and a quarter for the others
 //     even when many known callers are waiting.
 //  2. Within both classes, subnets form tiers by their recent attempts, and each tier gets half the turns of the one
-//     before. From a known network, only unsuccessful attempts count. A flood from many subnets soon has the last tier
-//     to itself, so it locks out neither a user from another subnet nor that user's next attempts.
+//     before. From a known network, only unsuccessful attempts count, and a success resets them (CountSuccess). A flood
+//     from many subnets soon has the last tier to itself, so it locks out neither a user from another subnet nor that
+//     user's next attempts.
 //  3. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
 //     within a subnet (address, /64), and the users within a network. A user can make many networks known, so from the
-//     third on, one user's checks share a single turn.
+//     third on, one user's checks share a single turn of the last tier.
 //  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
 //
@@ -47,6 +58,7 @@ type PasswordCheckQueue struct {
 	busy       map[userAndSubnet]int // running checks and calls of Exclude; no zero values
 	pending    map[string]int        // waiting and running checks, by user
 	recent     fairqueue.RecentAttempts
+	resets     *simplelru.LRU[string, time.Time] // by user
 }
 
 // Caller identifies the client of a password check.
@@ -90,10 +102,12 @@ func newWaiter(c Caller) *waiter {
 // least 1.
 func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 	concurrent = max(1, concurrent)
+	resets, _ := simplelru.NewLRU[string, time.Time](maxRecentResets, nil) // fails only for a size below 1
 	return &PasswordCheckQueue{
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
 		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]int{}, pending: map[string]int{},
+		resets: resets,
 	}
 }
 
@@ -140,6 +154,20 @@ func (q *PasswordCheckQueue) CountFailure(c Caller) {
 	q.recent.Add(clientnet.Subnet(c.Address))
 }
 
+// CountSuccess records that the credentials of c were right. That resets the recent attempts of its subnet, at most
+// once a minute for each user. The typos of an office would otherwise put it in the tier of a flood.
+func (q *PasswordCheckQueue) CountSuccess(c Caller) {
+	subnet := clientnet.Subnet(c.Address)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	lastReset, _ := q.resets.Peek(c.User)
+	if q.recent.Tier(subnet) == 0 || time.Since(lastReset) < resetInterval {
+		return
+	}
+	q.recent.Forget(subnet)
+	q.resets.Add(c.User, time.Now())
+}
+
 // HasRunningCheck reports whether a check for user from the subnet of address is running, or excluded.
 func (q *PasswordCheckQueue) HasRunningCheck(address netip.Addr, user string) bool {
 	q.mu.Lock()
@@ -163,8 +191,8 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 		q.admitLocked(w)
 		return
 	}
-	tier := q.tierLocked(w)
-	path, cost := q.pathLocked(w, tier), checkCost<<tier
+	path, tier := q.pathLocked(w)
+	cost := checkCost << tier
 	// Known callers get more than the equal share that the queue's estimate assumes, and only the count limits them.
 	if !w.known && !q.waiting.Admits(ctx, path, cost) {
 		q.rejectLocked(w)
@@ -178,25 +206,23 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	w.item = q.waiting.Push(path, cost, w)
 }
 
-// tierLocked does not count a flood from the same ISP against a known network.
-func (q *PasswordCheckQueue) tierLocked(w *waiter) int {
-	if w.known {
-		return q.recent.Tier(w.subnet)
-	}
-	return q.recent.TierInAllocation(w.subnet)
-}
-
 // repeatedNames takes the place of an allocation in the paths of users who have many pending checks.
 type repeatedNames struct{}
 
 // maxSharesPerUser is how many pending checks of one user count towards their subnets.
 const maxSharesPerUser = 2
 
-func (q *PasswordCheckQueue) pathLocked(w *waiter, tier int) []any {
-	if w.known && q.pending[w.user] > maxSharesPerUser {
-		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet, w.network}
+func (q *PasswordCheckQueue) pathLocked(w *waiter) (path []any, tier int) {
+	switch {
+	case !w.known:
+		tier = q.recent.TierInAllocation(w.subnet)
+	case q.pending[w.user] <= maxSharesPerUser: // a flood from its allocation does not count against a known network
+		tier = q.recent.Tier(w.subnet)
+	default:
+		tier = fairqueue.HighestTier
+		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet, w.network}, tier
 	}
-	return []any{w.known, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
+	return []any{w.known, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}, tier
 }
 
 // rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.

@@ -384,6 +384,8 @@ func check(ctx context.Context, queue *auth.PasswordCheckQueue, c auth.Caller) e
 		time.Sleep(50 * time.Millisecond)
 		if strings.HasPrefix(c.User, "guess") {
 			queue.CountFailure(c)
+		} else {
+			queue.CountSuccess(c)
 		}
 		done()
 	}
@@ -430,6 +432,73 @@ func TestCheckQueue_GuessesFromManySubnetsSpareRepeatedAttempts(t *testing.T) {
 			time.Sleep(time.Second)
 		})
 	}
+}
+
+func TestCheckQueue_FloodSparesOfficeWithManyTypos(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(1, 256)
+		ctx, stop := context.WithCancel(t.Context())
+		flood(ctx, queue, func(n int) auth.Caller { return auth.Caller{User: fmt.Sprint("guess", n), Known: true} },
+			time.Minute)
+		for i := range 20 {
+			for _, user := range []string{"guess", fmt.Sprint("clerk", i)} {
+				if err := check(t.Context(), queue, auth.Caller{Address: at("192.0.2.1"), User: user, Known: true}); err != nil {
+					t.Errorf("login %d, %s: %v", i, user, err)
+				}
+			}
+		}
+		stop()
+		time.Sleep(time.Second)
+	})
+}
+
+// The account holder follows each guess with a login, which must not keep the flood in the first tiers.
+func TestCheckQueue_OneAccountResetsFewSubnets(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(1, 256)
+		for i := range 200 {
+			c := auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i), 0, 1}), User: "mal", Known: true}
+			queue.CountFailure(c)
+			queue.CountSuccess(c)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		flood(ctx, queue, func(n int) auth.Caller { return auth.Caller{User: fmt.Sprint("guess", n), Known: true} },
+			time.Millisecond)
+		if err := check(t.Context(), queue, auth.Caller{Address: at("192.0.2.1"), User: "ann", Known: true}); err != nil {
+			t.Error(err)
+		}
+		stop()
+		time.Sleep(time.Second)
+	})
+}
+
+func TestCheckQueue_FloodSparesNewSubnetsOfItsAllocation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(1, 256)
+		caller := func(subnet int) auth.Caller {
+			return auth.Caller{Address: at(fmt.Sprintf("2001:db8:%x::1", subnet)), User: fmt.Sprint("guess", subnet)}
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		for i := range 600 {
+			go func() {
+				for ctx.Err() == nil {
+					_ = check(ctx, queue, caller(i))
+					time.Sleep(100 * time.Millisecond)
+				}
+			}()
+		}
+		time.Sleep(10 * time.Second)
+		for i := range 20 {
+			if err := check(t.Context(), queue, caller(1000+i)); err != nil {
+				t.Errorf("subnet %d: %v", i, err)
+			}
+		}
+		stop()
+		time.Sleep(time.Second)
+	})
 }
 
 func TestCheckQueue_FloodSparesManyNewSubnetsAtOnce(t *testing.T) {

@@ -15,9 +15,9 @@ const (
 	maxRecentSubnets = 1 << 14
 	// floodAttempts is the number of recent attempts from which subnets are no longer told apart.
 	floodAttempts = 8
-	// subnetsPerAttempt is how many recent subnets of an allocation count as one attempt of each of its subnets. With
-	// maxRecentSubnets, that recognizes a flood of fresh subnets from up to 256 allocations.
-	subnetsPerAttempt = 64
+	// busySubnets is the number of recent subnets that makes an allocation busy. With maxRecentSubnets, that recognizes a
+	// flood of fresh subnets from up to 256 allocations.
+	busySubnets = 64
 )
 
 // RecentAttempts groups subnets into tiers by their attempts of the last 5 to 10 minutes. A queue that shares its
@@ -50,13 +50,30 @@ func (r *RecentAttempts) Tier(subnet netip.Addr) int {
 	return TierOf(int(r.newer.attempts[subnet] + r.older.attempts[subnet]))
 }
 
-// TierInAllocation is Tier, or higher if many subnets of the same clientnet.Allocation have recent attempts. An
+// TierInAllocation is Tier, or the next one if many subnets of the same clientnet.Allocation have recent attempts. An
 // IPv6 allocation has more subnets than can be remembered, so each attempt of its flood would look like a first one.
 func (r *RecentAttempts) TierInAllocation(subnet netip.Addr) int {
-	own := r.Tier(subnet)
+	tier := r.Tier(subnet)
 	allocation := clientnet.Allocation(subnet)
-	subnets := max(r.newer.subnets[allocation], r.older.subnets[allocation])
-	return max(own, TierOf(int(subnets)/subnetsPerAttempt))
+	if max(r.newer.subnets[allocation], r.older.subnets[allocation]) < busySubnets {
+		return tier
+	}
+	return min(tier+1, HighestTier)
+}
+
+// Forget removes the attempts of subnet.
+func (r *RecentAttempts) Forget(subnet netip.Addr) {
+	for _, g := range []generation{r.newer, r.older} {
+		if g.attempts[subnet] == 0 {
+			continue
+		}
+		delete(g.attempts, subnet)
+		allocation := clientnet.Allocation(subnet)
+		g.subnets[allocation]--
+		if g.subnets[allocation] == 0 {
+			delete(g.subnets, allocation)
+		}
+	}
 }
 
 // HighestTier is the tier of eight or more attempts.

@@ -99,6 +99,7 @@ func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (Passwor
 		}
 		return PasswordResult{}, err
 	}
+	queue.CountSuccess(caller)
 	// A successful attempt counts toward the login throttle until the request refunds it, so the user's next check must
 	// wait. Other callers must not: the user can make the rest of the request slow.
 	context.AfterFunc(ctx, queue.Exclude(caller))
