@@ -1,6 +1,7 @@
 package fairqueue
 
 import (
+	"maps"
 	"math/bits"
 	"net/netip"
 	"time"
@@ -18,25 +19,41 @@ const (
 	// busySubnets is the number of recent subnets that makes an allocation busy. With maxRecentSubnets, that recognizes a
 	// flood of fresh subnets from up to 256 allocations.
 	busySubnets = 64
+	// keptSubnets is the number of subnets that an allocation keeps in a full generation: all of one in IPv4.
+	keptSubnets = 256
 )
 
 // RecentAttempts groups subnets into tiers by their attempts of the last 5 to 10 minutes. A queue that shares its
 // resource between tiers gives a flood from many subnets a single share. The zero value is empty. It is not safe for
 // concurrent use.
 type RecentAttempts struct {
-	// When the newer generation is full or old, the older one is dropped.
+	// When the newer generation is old, or full of small allocations, the older one is dropped.
 	newer, older generation
 	rotatedAt    time.Time // when newer was created
 }
 
 type generation struct {
 	attempts map[netip.Addr]uint8  // by subnet
-	subnets  map[netip.Addr]uint16 // number of keys in attempts, by clientnet.Allocation
+	subnets  map[netip.Addr]uint16 // by clientnet.Allocation: at least the number of its keys in attempts
+}
+
+func (g generation) isFull() bool { return max(len(g.attempts), len(g.subnets)) >= maxRecentSubnets }
+
+// forgetLargeAllocations makes room at the cost of the allocations with the most subnets. They stay busy.
+func (g generation) forgetLargeAllocations() {
+	maps.DeleteFunc(g.attempts, func(subnet netip.Addr, _ uint8) bool {
+		return g.subnets[clientnet.Allocation(subnet)] > keptSubnets
+	})
+	for allocation, subnets := range g.subnets {
+		if subnets > keptSubnets {
+			g.subnets[allocation] = busySubnets
+		}
+	}
 }
 
 // Add counts an attempt of subnet.
 func (r *RecentAttempts) Add(subnet netip.Addr) {
-	r.dropOlderGeneration()
+	r.makeRoom()
 	attempts := r.newer.attempts[subnet]
 	if attempts == 0 {
 		r.newer.subnets[clientnet.Allocation(subnet)]++
@@ -46,7 +63,7 @@ func (r *RecentAttempts) Add(subnet netip.Addr) {
 
 // Tier returns TierOf the recent attempts of subnet.
 func (r *RecentAttempts) Tier(subnet netip.Addr) int {
-	r.dropOlderGeneration()
+	r.makeRoom()
 	return TierOf(int(r.newer.attempts[subnet] + r.older.attempts[subnet]))
 }
 
@@ -82,9 +99,12 @@ const HighestTier = 4
 // TierOf returns 0 for no attempts, 1 for one, 2 for two or three, 3 for four to seven, and 4 for more.
 func TierOf(attempts int) int { return bits.Len(uint(min(attempts, floodAttempts))) }
 
-func (r *RecentAttempts) dropOlderGeneration() {
+func (r *RecentAttempts) makeRoom() {
+	if r.newer.isFull() {
+		r.newer.forgetLargeAllocations()
+	}
 	age := time.Since(r.rotatedAt)
-	if age < recentWindow && len(r.newer.attempts) < maxRecentSubnets {
+	if age < recentWindow && !r.newer.isFull() {
 		return
 	}
 	r.older = r.newer
