@@ -19,7 +19,7 @@ const (
 	// busySubnets is the number of recent subnets that makes an allocation busy. With maxRecentSubnets, that recognizes a
 	// flood of fresh subnets from up to 256 allocations.
 	busySubnets = 64
-	// keptSubnets is the number of subnets that an allocation keeps in a full generation: all of one in IPv4.
+	// An allocation with more than keptSubnets gives way in a full generation. No IPv4 allocation has that many.
 	keptSubnets = 256
 )
 
