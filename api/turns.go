@@ -43,7 +43,7 @@ func (t *subnetTurns) countRequest(subnet netip.Addr) (flow string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.requests.Add(subnet)
-	if t.requests.TierInAllocation(subnet) == fairqueue.HighestTier && t.authentications.Tier(subnet) == 0 {
+	if t.requests.Tier(subnet) == fairqueue.HighestTier && t.authentications.Tier(subnet) == 0 {
 		return busySubnetsFlow
 	}
 	return subnet.String()

@@ -79,7 +79,7 @@ func (q *redemptionQueue) flowOfLocked(client netip.Addr) string {
 	network, subnet := clientnet.Network(client), clientnet.Subnet(client)
 	subject, known := q.lastSubjects.Peek(network)
 	if !known {
-		tier := max(q.unknownFailures.TierInAllocation(subnet), fairqueue.TierOf(q.pending[subnet]))
+		tier := max(q.unknownFailures.Tier(subnet), fairqueue.TierOf(q.pending[subnet]))
 		return "unknown, tier " + strconv.Itoa(tier)
 	}
 	if tier := q.knownFailures.Tier(network); tier > 0 {

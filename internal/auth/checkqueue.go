@@ -36,10 +36,10 @@ const (
 //  2. Within both classes, subnets form tiers by their recent attempts, and each tier gets half the turns of the one
 //     before. From a known network, only unsuccessful attempts count, and a success resets them (CountSuccess). A flood
 //     from many subnets soon has the last tier to itself, so it locks out neither a user from another subnet nor that
-//     user's next attempts.
+//     user's next attempts. Unknown networks of busy allocations, which may never repeat a subnet, have tiers apart.
 //  3. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
 //     within a subnet (address, /64), and the users within a network. A user can make many networks known, so from the
-//     third on, one user's checks share a single turn of the last tier.
+//     third on, one user's checks share a single turn.
 //  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
 //
@@ -191,8 +191,8 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 		q.admitLocked(w)
 		return
 	}
-	path, tier := q.pathLocked(w)
-	cost := checkCost << tier
+	tier := q.tierLocked(w)
+	path, cost := q.pathLocked(w, tier), checkCost<<tier.attempts
 	// Known callers get more than the equal share that the queue's estimate assumes, and only the count limits them.
 	if !w.known && !q.waiting.Admits(ctx, path, cost) {
 		q.rejectLocked(w)
@@ -212,17 +212,21 @@ type repeatedNames struct{}
 // maxSharesPerUser is how many pending checks of one user count towards their subnets.
 const maxSharesPerUser = 2
 
-func (q *PasswordCheckQueue) pathLocked(w *waiter) (path []any, tier int) {
-	switch {
-	case !w.known:
-		tier = q.recent.TierInAllocation(w.subnet)
-	case q.pending[w.user] <= maxSharesPerUser: // a flood from its allocation does not count against a known network
-		tier = q.recent.Tier(w.subnet)
-	default:
-		tier = fairqueue.HighestTier
-		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet, w.network}, tier
+// checkTier is a group of subnets that share their turns.
+type checkTier struct {
+	attempts       int // fairqueue.TierOf
+	busyAllocation bool
+}
+
+func (q *PasswordCheckQueue) tierLocked(w *waiter) checkTier {
+	return checkTier{attempts: q.recent.Tier(w.subnet), busyAllocation: !w.known && q.recent.IsAllocationBusy(w.subnet)}
+}
+
+func (q *PasswordCheckQueue) pathLocked(w *waiter, tier checkTier) []any {
+	if w.known && q.pending[w.user] > maxSharesPerUser {
+		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet, w.network}
 	}
-	return []any{w.known, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}, tier
+	return []any{w.known, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
 }
 
 // rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.

@@ -545,9 +545,11 @@ func TestCheckQueue_FloodOfFreshSubnetsSparesOtherAllocations(t *testing.T) {
 			}
 			time.Sleep(c.headStart)
 			for i := range 20 {
-				other := auth.Caller{Address: at(fmt.Sprintf("2001:db8:%x::1", i)), User: "ann"}
-				if err := check(t.Context(), queue, other); err != nil {
-					t.Errorf("login %d beside %d allocations: %v", i, c.allocations, err)
+				for _, user := range []string{"guess of ann", "ann"} {
+					other := auth.Caller{Address: at(fmt.Sprintf("2001:db8:%x::1", i)), User: user}
+					if err := check(t.Context(), queue, other); err != nil {
+						t.Errorf("subnet %d beside %d allocations, %s: %v", i, c.allocations, user, err)
+					}
 				}
 			}
 			stop()

@@ -54,7 +54,7 @@ func (q *signingQueue) groupOf(key subnetKey) string {
 	case q.authentications.Tier(key.subnet) > 0:
 		return "authenticated"
 	default:
-		return "tier " + strconv.Itoa(q.connections.TierInAllocation(key.subnet))
+		return "tier " + strconv.Itoa(q.connections.Tier(key.subnet))
 	}
 }
 

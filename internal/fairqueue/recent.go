@@ -67,15 +67,12 @@ func (r *RecentAttempts) Tier(subnet netip.Addr) int {
 	return TierOf(int(r.newer.attempts[subnet] + r.older.attempts[subnet]))
 }
 
-// TierInAllocation is Tier, or the next one if many subnets of the same clientnet.Allocation have recent attempts. An
-// IPv6 allocation has more subnets than can be remembered, so each attempt of its flood would look like a first one.
-func (r *RecentAttempts) TierInAllocation(subnet netip.Addr) int {
-	tier := r.Tier(subnet)
+// IsAllocationBusy reports whether many subnets of the same clientnet.Allocation as subnet have recent attempts. An
+// IPv6 allocation has more subnets than can be remembered, so each attempt of its flood can look like a first one.
+func (r *RecentAttempts) IsAllocationBusy(subnet netip.Addr) bool {
+	r.makeRoom()
 	allocation := clientnet.Allocation(subnet)
-	if max(r.newer.subnets[allocation], r.older.subnets[allocation]) < busySubnets {
-		return tier
-	}
-	return min(tier+1, HighestTier)
+	return max(r.newer.subnets[allocation], r.older.subnets[allocation]) >= busySubnets
 }
 
 // Forget removes the attempts of subnet.

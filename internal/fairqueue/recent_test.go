@@ -17,11 +17,11 @@ func TestRecentAttempts_LargeAllocationEvictsOnlyItself(t *testing.T) {
 	recent.Add(subnetOf(1, 0))
 	for i := range 60_000 {
 		recent.Add(subnetOf(2, i))
-		if got := recent.TierInAllocation(subnetOf(2, 0xffff)); i >= 64 && got != 1 {
-			t.Fatalf("after %d subnets, a fresh one of the same allocation has tier %d, want 1", i, got)
+		if got, want := recent.IsAllocationBusy(subnetOf(2, 0xffff)), i+1 >= 64; got != want {
+			t.Fatalf("after %d subnets, the allocation is busy: %v, want %v", i+1, got, want)
 		}
 	}
-	if got := recent.TierInAllocation(subnetOf(1, 0)); got != 1 {
+	if got := recent.Tier(subnetOf(1, 0)); got != 1 {
 		t.Errorf("a subnet of another allocation has tier %d after one attempt, want 1", got)
 	}
 	if got := recent.Tier(subnetOf(2, 0)); got != 0 {

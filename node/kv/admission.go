@@ -33,9 +33,9 @@ func usesApplicationShare(c contract.Command) bool {
 
 // acquireSlot waits for a slot in which to run tx. The log may have filled meanwhile, so a write is admitted again.
 func (k *authenticatedApp) acquireSlot(
-	ctx context.Context, slots *fairqueue.Semaphore, tx *fsmpb.Transaction,
+	ctx context.Context, pools slotPools, tx *fsmpb.Transaction,
 ) (release func(), err error) {
-	release, err = slots.Acquire(ctx, k.slotFlow(tx))
+	release, err = pools.forTransaction(tx).Acquire(ctx, k.name)
 	if err != nil || !fsm.MayWrite(tx) || batching.OnlyDeletes(tx) {
 		return release, err
 	}
@@ -58,8 +58,23 @@ func mayBeLogout(tx *fsmpb.Transaction) bool {
 	return keys <= maxLogoutKeys && batching.OnlyDeletes(tx)
 }
 
-// slotFlow gives logouts a flow of their own, so that they wait behind no other commands of their application.
-func (k *authenticatedApp) slotFlow(tx *fsmpb.Transaction) string {
+// slotPools are two pools of slots for the same kind of work. Logouts have their own, so that they wait behind no other
+// commands of their application. As a second flow in one pool, they would let an application hold all its slots.
+type slotPools struct{ commands, logouts *fairqueue.Semaphore }
+
+func newSlotPools(newSlots func() *fairqueue.Semaphore) slotPools {
+	return slotPools{commands: newSlots(), logouts: newSlots()}
+}
+
+func (p slotPools) forTransaction(tx *fsmpb.Transaction) *fairqueue.Semaphore {
+	if mayBeLogout(tx) {
+		return p.logouts
+	}
+	return p.commands
+}
+
+// processorFlow gives logouts a flow of their own, so that they wait behind no long computation of their application.
+func (k *authenticatedApp) processorFlow(tx *fsmpb.Transaction) string {
 	if mayBeLogout(tx) {
 		return k.name + " logouts"
 	}

@@ -29,7 +29,7 @@ type valueDecoder struct {
 
 func (s *Service) newValueDecoder(ctx context.Context, application string) valueDecoder {
 	return valueDecoder{
-		ctx: ctx, quickSlots: s.quickSlots, largeSlots: s.decodeSlots, processors: s.processors,
+		ctx: ctx, quickSlots: s.quickSlots.commands, largeSlots: s.decodeSlots, processors: s.processors,
 		application: application, allowance: profile.SmallDecodeBytes,
 	}
 }

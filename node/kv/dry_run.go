@@ -10,12 +10,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// dryRunner runs consecutive transactions of a pipeline on this node's state. Adjacent cheap ones of the same flow
+// dryRunner runs consecutive transactions of a pipeline on this node's state. Adjacent cheap ones of the same pool
 // share one slot. The caller must call releaseSlot before it waits for anything else.
 type dryRunner struct {
 	app     *authenticatedApp
 	release func() // nil without a slot
-	logouts bool   // the slot is one of the logouts' flow
+	logouts bool   // the slot is one of the logouts' pool
 }
 
 func (r *dryRunner) releaseSlot() {
@@ -73,16 +73,12 @@ func (k *authenticatedApp) dryRunExpensive(ctx context.Context, tx *fsmpb.Transa
 }
 
 func (k *authenticatedApp) dryRunInSlot(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
-	slots := k.service.expensiveSlots
-	if mayBeLogout(tx) { // or one application's two flows could hold all slots
-		slots = k.service.expensiveLogoutSlots
-	}
-	releaseSlot, err := k.acquireSlot(ctx, slots, tx)
+	releaseSlot, err := k.acquireSlot(ctx, k.service.expensiveSlots, tx)
 	if err != nil {
 		return failedDryRun(err)
 	}
 	defer releaseSlot()
-	releaseProcessor, err := k.service.processors.AcquireAsMember(ctx, k.slotFlow(tx), computesDryRun)
+	releaseProcessor, err := k.service.processors.AcquireAsMember(ctx, k.processorFlow(tx), computesDryRun)
 	if err != nil {
 		return failedDryRun(err)
 	}

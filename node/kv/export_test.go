@@ -25,7 +25,7 @@ func HoldQuickSlots(t *testing.T, k contract.Keyspace) {
 	done, cancel := context.WithCancel(t.Context())
 	cancel()
 	for {
-		release, err := c.service.quickSlots.Acquire(done, c.name)
+		release, err := c.service.quickSlots.commands.Acquire(done, c.name)
 		if err != nil {
 			return
 		}
@@ -52,7 +52,7 @@ func HoldExpensiveSlots(t *testing.T, k contract.Keyspace) {
 	done, cancel := context.WithCancel(t.Context())
 	cancel()
 	for flow := 0; ; flow++ {
-		release, err := k.(*connKeyspace).service.expensiveSlots.Acquire(done, strconv.Itoa(flow))
+		release, err := k.(*connKeyspace).service.expensiveSlots.commands.Acquire(done, strconv.Itoa(flow))
 		if err != nil {
 			return
 		}

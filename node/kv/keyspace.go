@@ -110,7 +110,7 @@ func (c *connKeyspace) newPipelineEncoder(
 	if len(pipeline) < longPipeline && encodingCost(pipeline[0]) < longPipelineBytes {
 		return c.newEncoder(c.loaded)
 	}
-	release, err := c.service.quickSlots.Acquire(ctx, c.name)
+	release, err := c.service.quickSlots.commands.Acquire(ctx, c.name)
 	if err != nil {
 		return commandEncoder{}, err
 	}

@@ -35,17 +35,16 @@ type Service struct {
 	fsm    *fsm.Machine
 	log    core.Log
 
-	processors           *fairqueue.Semaphore
-	quickSlots           *fairqueue.Semaphore
-	expensiveSlots       *fairqueue.Semaphore
-	expensiveLogoutSlots *fairqueue.Semaphore
-	classifiers          sync.Map // application name → *classifier
-	applicationKeys      appKeyTouchSchedule
-	incidents            unreplicatedIncidentCounts
-	scriptQueues         scriptQueues
-	decodeSlots          *fairqueue.Semaphore
-	compiled             scriptCache
-	scriptClock          scriptClock
+	processors      *fairqueue.Semaphore
+	quickSlots      slotPools
+	expensiveSlots  slotPools
+	classifiers     sync.Map // application name → *classifier
+	applicationKeys appKeyTouchSchedule
+	incidents       unreplicatedIncidentCounts
+	scriptQueues    scriptQueues
+	decodeSlots     *fairqueue.Semaphore
+	compiled        scriptCache
+	scriptClock     scriptClock
 }
 
 // New returns a Service that reads from m, and uses requests and l to access the replicated log.
@@ -53,8 +52,8 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
-		processors:  newProcessors(), quickSlots: newQuickSlots(),
-		expensiveSlots: newExpensiveSlots(), expensiveLogoutSlots: newExpensiveSlots(),
+		processors:  newProcessors(), quickSlots: newSlotPools(newQuickSlots),
+		expensiveSlots: newSlotPools(newExpensiveSlots),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

@@ -88,7 +88,7 @@ func (s *Service) startLookup(
 	if err != nil {
 		return nil, nil, err
 	}
-	if release, err = s.expensiveSlots.Acquire(ctx, lookupFlow); err != nil {
+	if release, err = s.expensiveSlots.commands.Acquire(ctx, lookupFlow); err != nil {
 		return nil, nil, err
 	}
 	l = &sessionLookup{

@@ -20,7 +20,7 @@ const surveyFlow = "/surveys"
 // Survey describes a sample of the application's keys, as this node has them. It holds the state's lock for one page of
 // names or one value at a time. Errors: CodeOverloaded, and those of CompileProfile.
 func (s *Service) Survey(ctx context.Context, a session.Application) (session.KeySurvey, error) {
-	release, err := s.expensiveSlots.Acquire(ctx, surveyFlow)
+	release, err := s.expensiveSlots.commands.Acquire(ctx, surveyFlow)
 	if err != nil {
 		return session.KeySurvey{}, err
 	}
