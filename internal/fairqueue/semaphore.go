@@ -27,6 +27,7 @@ type Semaphore struct {
 	work        string
 	perFlow     int
 	maxWithheld int
+	yield       func() // at the end of a time slice; nil = no time slices
 
 	mu       sync.Mutex
 	free     int
@@ -39,6 +40,7 @@ type Semaphore struct {
 type slotRequest struct {
 	flow    string
 	granted chan struct{} // closed when the caller has a slot
+	used    time.Duration // of the slot's time slice; set before granted is closed
 }
 
 // NewSemaphore returns a Semaphore with the given number of slots, at least 1. One flow gets at most half of them,
@@ -52,9 +54,11 @@ func NewSemaphore(slots int, work string) *Semaphore {
 }
 
 // NewProcessorSemaphore returns a Semaphore for work that only computes. One flow gets all processors but one, and at
-// least one.
+// least one. While the run queue is slow, a flow with a backlog gets its slots only part of the time.
 func NewProcessorSemaphore(work string) *Semaphore {
-	return NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work)
+	s := NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work)
+	s.yield = runtime.Gosched
+	return s
 }
 
 // NewFlowLimit returns a Semaphore that gives every flow the same number of slots, however many flows there are. It
@@ -82,7 +86,11 @@ func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (r
 	if request != nil && !s.await(ctx, request) {
 		return nil, ErrOverloaded(s.work)
 	}
-	return (&slot{semaphore: s, flow: flow}).release, nil
+	granted := &slot{semaphore: s, flow: flow}
+	if request != nil && s.yield != nil {
+		granted.continueTimeSlice(request.Value.used)
+	}
+	return granted.release, nil
 }
 
 // TakeTurn precedes a bounded computation that thousands of goroutines may want to start at once. yield is
@@ -131,12 +139,28 @@ type slot struct {
 	semaphore *Semaphore
 	flow      string
 	released  atomic.Bool
+
+	used  time.Duration // of the time slice, by earlier requests
+	began time.Time     // zero if this request does not count towards a time slice
+}
+
+func (s *slot) continueTimeSlice(used time.Duration) {
+	if used >= timeSlice {
+		restIfCongested(s.semaphore.yield)
+		used = 0
+	}
+	s.used = used
+	s.began = time.Now()
 }
 
 func (s *slot) release() {
-	if !s.released.Swap(true) {
-		s.semaphore.release(s.flow)
+	if s.released.Swap(true) {
+		return
 	}
+	if !s.began.IsZero() {
+		s.used += min(time.Since(s.began), maxUsePerHold)
+	}
+	s.semaphore.release(s.flow, s.used)
 }
 
 // takeSlotOrEnqueue returns a nil request if the caller has a slot or is not admitted.
@@ -188,8 +212,9 @@ func (s *Semaphore) takeSlotLocked(flow string) {
 	s.held[flow]++
 }
 
-// release frees a slot of flow and grants the free slots to waiting requests.
-func (s *Semaphore) release(flow string) {
+// release frees a slot of flow and grants the free slots to waiting requests. One of the same flow continues the slot's
+// time slice.
+func (s *Semaphore) release(flow string, used time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free++
@@ -200,6 +225,9 @@ func (s *Semaphore) release(flow string) {
 	for next := s.waiting.NextInGroup(s.mayRunLocked); next != nil; next = s.waiting.NextInGroup(s.mayRunLocked) {
 		s.waiting.Serve(next)
 		s.takeSlotLocked(next.Value.flow)
+		if next.Value.flow == flow {
+			next.Value.used = used
+		}
 		close(next.Value.granted)
 	}
 }
