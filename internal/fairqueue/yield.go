@@ -2,7 +2,7 @@ package fairqueue
 
 import "time"
 
-// idlePass is the longest pass through the run queue in which no request has run. An empty one takes about 0.2 µs.
+// idlePass is the longest pass through the run queue in which no request has run.
 const idlePass = 50 * time.Microsecond
 
 // YieldWhileBusy lets other goroutines run until none is runnable, or until limit has passed. yield is runtime.Gosched,
