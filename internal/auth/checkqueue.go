@@ -36,7 +36,7 @@ const (
 //  2. Within both classes, subnets form tiers by their recent attempts, and each tier gets half the turns of the one
 //     before. From a known network, only unsuccessful attempts count, and a success resets them (CountSuccess). A flood
 //     from many subnets soon has the last tier to itself, so it locks out neither a user from another subnet nor that
-//     user's next attempts. Unknown networks of busy allocations, which may never repeat a subnet, have tiers apart.
+//     user's next attempts. Unknown networks of busy allocations have separate tiers.
 //  3. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
 //     within a subnet (address, /64), and the users within a network. A user can make many networks known, so from the
 //     third on, one user's checks share a single turn.

@@ -96,7 +96,7 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction
 	return c.runTransactions(ctx, batch)
 }
 
-// A pipeline with this many transactions, or whose first one has this encodingCost, takes 50 µs or more to encode.
+// A long pipeline has this many transactions, or this encodingCost in its first. A web request sends less.
 const (
 	longPipeline      = 16
 	longPipelineBytes = 16 << 10
