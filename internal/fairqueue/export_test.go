@@ -1,8 +1,8 @@
 package fairqueue
 
-// NewSlicedSemaphore is NewProcessorSemaphore with one slot, and with yield in place of runtime.Gosched.
-func NewSlicedSemaphore(yield func()) *Semaphore {
-	s := NewSemaphore(1, "commands")
+// NewTimeSlicedSlot is NewTimeSlicedSemaphore with one slot, and with yield in place of runtime.Gosched.
+func NewTimeSlicedSlot(yield func()) *Semaphore {
+	s := NewSemaphore(1, "pipelines")
 	s.yield = yield
 	return s
 }

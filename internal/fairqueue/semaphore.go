@@ -54,10 +54,16 @@ func NewSemaphore(slots int, work string) *Semaphore {
 }
 
 // NewProcessorSemaphore returns a Semaphore for work that only computes. One flow gets all processors but one, and at
-// least one. While the run queue is slow, a flow with a backlog gets its slots only part of the time: Acquire can then
-// rest for 100 ms after the wait, whatever its context.
+// least one.
 func NewProcessorSemaphore(work string) *Semaphore {
-	s := NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work)
+	return NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work)
+}
+
+// NewTimeSlicedSemaphore is NewProcessorSemaphore for work that adds load, such as reading requests. While the run
+// queue is slow, a flow with a backlog gets its slots only part of the time. Acquire can then rest for 100 ms after the
+// wait, whatever its context.
+func NewTimeSlicedSemaphore(work string) *Semaphore {
+	s := NewProcessorSemaphore(work)
 	s.yield = runtime.Gosched
 	return s
 }

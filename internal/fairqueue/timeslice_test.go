@@ -24,7 +24,7 @@ func TestSemaphore_BusyFlowRestsOnlyWhileRunQueueIsSlow(t *testing.T) {
 		"waits for the lock": {requests: 5, hold: 30 * ms, pass: 10 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			slots := fairqueue.NewSlicedSemaphore(func() { time.Sleep(c.pass) })
+			slots := fairqueue.NewTimeSlicedSlot(func() { time.Sleep(c.pass) })
 			began := time.Now()
 			var requests sync.WaitGroup
 			for range c.requests {
