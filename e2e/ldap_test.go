@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth/slapdtest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -109,10 +108,10 @@ func TestLDAP_Login(t *testing.T) {
 	if err := testutil.Pause(s.Process()); err != nil {
 		t.Fatal(err)
 	}
-	begin := time.Now()
 	slow := c.must(1, http.StatusServiceUnavailable, bob)
-	if took := time.Since(begin); took > 9*time.Second || slow.header.Get("Retry-After") == "" {
-		t.Errorf("a silent directory: 503 after %v, Retry-After %q", took, slow.header.Get("Retry-After"))
+	// The request's own timeout would not name the directory.
+	if !strings.Contains(slow.body.Detail, "directory") || slow.header.Get("Retry-After") == "" {
+		t.Errorf("a silent directory: detail %q, Retry-After %q", slow.body.Detail, slow.header.Get("Retry-After"))
 	}
 	c.admin()
 	s.Stop()
