@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -13,11 +12,13 @@ import (
 )
 
 const (
-	bystanderRate        = 50 // views per second, of the second application and of the site each
+	defaultBystanderRate = 50
 	bystanderSessions    = 500
-	bystanderConnections = 24
-	loginInterval        = time.Second
-	bystanderPassword    = "a bystander's long password"
+	// Each bystander has enough connections for views that take this long.
+	bystanderPoolTime = 480 * time.Millisecond
+	loginInterval     = time.Second
+	bystanderUser     = "bystander"
+	bystanderPassword = "a bystander's long password"
 )
 
 // bystanders is the ordinary traffic that pressure must not disturb: a second application that changes a session at
@@ -35,21 +36,32 @@ type bystanderStats struct {
 	FirstError     string  `json:"first_error,omitempty"`
 }
 
-func newBystanders(ctx context.Context, l *testbed, p *target) (*bystanders, error) {
-	o := viewOptions{sessions: bystanderSessions, rate: bystanderRate}
-	second := *p
-	b := &bystanders{sites: []*site{{viewOptions: o, framework: express("express", 1100), target: &second}}}
+// bystanderConfig tells the bystanders their target and their rate.
+type bystanderConfig struct {
+	Rate      int      // views per second, of the second application and of the site each
+	RedisURLs []string // of the second application
+	Replicas  int      // see target
+	// Of Hydrastore only:
+	APIs     []string
+	AdminKey string
+	HasSites bool // see target
+}
+
+// newBystanders creates the sessions of the bystanders.
+func newBystanders(ctx context.Context, c bystanderConfig) (*bystanders, error) {
+	o := viewOptions{sessions: bystanderSessions, rate: c.Rate}
+	p := &target{urls: c.RedisURLs, replicas: c.Replicas, apis: c.APIs, hasSites: c.HasSites}
+	b := &bystanders{sites: []*site{{viewOptions: o, framework: express("express", 1100), target: p}}}
 	if len(p.apis) > 0 {
-		key, err := createApplication(ctx, filepath.Join(l.dir, p.name, "node1", "operator.sock"), "blog")
+		key, err := session.ParseKey(c.AdminKey)
 		if err != nil {
 			return nil, err
 		}
-		second.urls = redisURLs("blog", key, p.redisAddresses)
-		b.sites = append(b.sites, &site{viewOptions: o, framework: protectedSite(), target: p})
-		b.logins = p.stores
-		if err := p.addUser(ctx, "bystander", bystanderPassword); err != nil {
+		if p.stores, err = nodes(p.apis, key, nil); err != nil {
 			return nil, err
 		}
+		b.sites = append(b.sites, &site{viewOptions: o, framework: protectedSite(), target: p})
+		b.logins = p.stores
 	}
 	for _, s := range b.sites {
 		if err := s.fill(ctx); err != nil {
@@ -85,7 +97,7 @@ func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
 
 // viewFor plays the last page of a site's framework, which is the one that does the most.
 func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failures []error) {
-	conns := make([]viewConn, bystanderConnections)
+	conns := make([]viewConn, max(1, int(bystanderPoolTime.Seconds()*float64(s.rate))))
 	for i := range conns {
 		conn, err := s.dial(ctx, page{}, i)
 		if err != nil {
@@ -94,7 +106,7 @@ func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failur
 		defer conn.Close()
 		conns[i] = conn
 	}
-	users := make([]int, int(d.Seconds()*bystanderRate))
+	users := make([]int, int(d.Seconds()*float64(s.rate)))
 	for i := range users {
 		users[i] = i % s.sessions
 	}
@@ -110,7 +122,7 @@ func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failur
 func (b *bystanders) logInAndOutFor(ctx context.Context, d time.Duration) (failures []error) {
 	for i, end := 0, time.Now().Add(d); time.Now().Before(end) && sleep(ctx, loginInterval) == nil; i++ {
 		node := b.logins[i%len(b.logins)].(load.NodeStore)
-		issued, err := node.With(session.Key{}).Login(ctx, session.Login{User: "bystander", Password: bystanderPassword})
+		issued, err := node.With(session.Key{}).Login(ctx, session.Login{User: bystanderUser, Password: bystanderPassword})
 		if err == nil {
 			err = node.Logout(ctx, issued.Key)
 		}

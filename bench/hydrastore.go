@@ -151,6 +151,7 @@ func (t *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 	if err != nil {
 		return err
 	}
+	p.adminKey = admin.Key
 	anyNode = anyNode.With(admin.Key)
 	for name, change := range map[string]session.PolicyChange{everyUse: {TouchWindow: new(time.Duration)}, bulk: {}} {
 		if _, err := anyNode.PutPolicy(ctx, name, change); err != nil {

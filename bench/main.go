@@ -12,6 +12,7 @@ import (
 )
 
 func main() {
+	serveBystandersIfChild()
 	o, err := parse(os.Args[1:], os.Stderr)
 	if err != nil {
 		os.Exit(2) // parse has printed the error

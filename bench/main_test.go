@@ -8,6 +8,11 @@ import (
 	"testing"
 )
 
+func TestMain(m *testing.M) {
+	serveBystandersIfChild()
+	m.Run()
+}
+
 // Runs the whole benchmark with the simplest target.
 func TestRun_Echo(t *testing.T) {
 	t.Parallel()
@@ -92,5 +97,25 @@ func TestRun_RedisGet(t *testing.T) {
 		if r.CPU <= 0 || r.Rate <= 0 || r.P50 <= 0 || r.P99 < r.P50 {
 			t.Errorf("got %+v", r)
 		}
+	}
+}
+
+// Uses the installed Redis. The test binary also plays the bystanders.
+func TestRun_Pressure(t *testing.T) {
+	t.Parallel()
+	var out, messages bytes.Buffer
+	o, err := parse(strings.Fields("-pressure -peers redis -cases pipelined-reads -period 300ms -o json"), &messages)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := o.run(t.Context(), &out, &messages); err != nil {
+		t.Fatalf("%v\n%s", err, messages.String())
+	}
+	var got report
+	if err := json.Unmarshal(out.Bytes(), &got); err != nil || len(got.Pressure) != 1 {
+		t.Fatalf("got %s, %v; want one row", out.String(), err)
+	}
+	if r := got.Pressure[0]; r.Sent == 0 || r.Idle.ApplicationP99 <= 0 || r.Bystanders.ApplicationP99 <= 0 {
+		t.Errorf("got %+v, want requests of the caller and latencies of the bystanders", r)
 	}
 }

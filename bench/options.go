@@ -134,6 +134,8 @@ func (o *options) definePressureFlags(flags *flag.FlagSet) *string {
 	flags.BoolVar(&o.underPressure, "pressure", false,
 		"instead of the table: overload the servers as one caller, and measure what the others notice")
 	flags.DurationVar(&o.pressure.period, "period", defaultPressurePeriod, "with -pressure: a third of each case")
+	flags.IntVar(&o.pressure.bystanderRate, "bystander-rate", defaultBystanderRate,
+		"with -pressure: views per second of the second application, and of the site")
 	var names []string
 	for _, c := range pressureCases() {
 		names = append(names, c.name)
@@ -153,6 +155,9 @@ func (o *options) parsePressureFlags(names string) error {
 	otherMode := o.pageViews || o.sizing || o.logouts
 	if o.underPressure && (otherMode || o.store != "raft") {
 		return errors.New("-pressure excludes -page-views, -sizing, -logouts and -store")
+	}
+	if o.pressure.bystanderRate < 1 {
+		return errors.New("-bystander-rate must be positive")
 	}
 	return nil
 }

@@ -24,8 +24,9 @@ const (
 
 // pressureOptions are the flags of -pressure.
 type pressureOptions struct {
-	cases  []pressureCase
-	period time.Duration
+	cases         []pressureCase
+	period        time.Duration
+	bystanderRate int // see bystanderConfig.Rate
 }
 
 // pressureRow is the result of one case on one target. Rates are per second.
@@ -60,11 +61,12 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 	idle := map[string]bystanderStats{}
 	for _, name := range o.peers {
 		fmt.Fprintf(progress, "building and starting %s, and measuring it without pressure\n", name)
-		err := withBystanders(ctx, l.withMemory(defaultMemoryMiB), name, func(p *target, b *bystanders) error {
+		limited := l.withMemory(defaultMemoryMiB)
+		err := o.pressure.withBystanders(ctx, limited, name, func(p *target, b *bystanderProcess) (err error) {
 			p.description = "pressure"
 			r.Configurations = append(r.Configurations, p.configuration(l.dir))
-			idle[name] = b.run(ctx, 3*o.pressure.period)
-			return nil
+			idle[name], err = b.run(3 * o.pressure.period)
+			return err
 		})
 		if err != nil {
 			return err
@@ -77,7 +79,8 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 			}
 			fmt.Fprintf(progress, "%s: %s\n", c.name, name)
 			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name], MemoryMiB: cmp.Or(c.memoryMiB, defaultMemoryMiB)}
-			err := withBystanders(ctx, l.withMemory(row.MemoryMiB), name, func(p *target, b *bystanders) error {
+			limited := l.withMemory(row.MemoryMiB)
+			err := o.pressure.withBystanders(ctx, limited, name, func(p *target, b *bystanderProcess) error {
 				return o.pressure.measureCase(ctx, c, p, b, &row)
 			})
 			if err != nil {
@@ -97,22 +100,25 @@ func (t *testbed) withMemory(mib int) *testbed {
 }
 
 // withBystanders starts a target with the sessions of the bystanders, calls f, and removes the target.
-func withBystanders(ctx context.Context, l *testbed, name string, f func(*target, *bystanders) error) error {
+func (o pressureOptions) withBystanders(
+	ctx context.Context, l *testbed, name string, f func(*target, *bystanderProcess) error,
+) error {
 	p, err := l.start(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(filepath.Join(l.dir, name))
 	defer p.stop()
-	b, err := newBystanders(ctx, l, p)
+	b, err := startBystanders(ctx, l, p, o.bystanderRate)
 	if err != nil {
 		return err
 	}
+	defer b.stop()
 	return f(p, b)
 }
 
 func (o pressureOptions) measureCase(
-	ctx context.Context, c pressureCase, p *target, b *bystanders, row *pressureRow,
+	ctx context.Context, c pressureCase, p *target, b *bystanderProcess, row *pressureRow,
 ) (err error) {
 	newCaller, err := c.prepare(ctx, p)
 	if err != nil {
@@ -127,9 +133,9 @@ func (o pressureOptions) measureCase(
 		}
 	}
 	var (
-		requests  tally
-		work      sync.WaitGroup
-		memoryErr error
+		requests                tally
+		work                    sync.WaitGroup
+		memoryErr, bystanderErr error
 	)
 	running, stop := context.WithCancel(ctx)
 	callers := connectCallers(running, c.connections, newCaller)
@@ -139,16 +145,14 @@ func (o pressureOptions) measureCase(
 	} else {
 		work.Go(func() { requests.hammer(running, callers) })
 	}
-	seen := make(chan bystanderStats)
-	go func() { seen <- b.run(ctx, 3*o.period) }()
+	work.Go(func() { row.Bystanders, bystanderErr = b.run(3 * o.period) })
 	if err = sleep(ctx, 2*o.period); err == nil {
 		row.Offered, row.Goodput, err = requests.ratesDuring(ctx, o.period)
 	}
 	stop() // first, or bystanders that a server starves would prolong the case
-	row.Bystanders = <-seen
 	work.Wait()
 	row.Sent, row.Unknown = requests.sent.Load(), requests.byOutcome[unknown].Load()
-	return errors.Join(err, memoryErr)
+	return errors.Join(err, memoryErr, bystanderErr)
 }
 
 // measureCapacity returns the requests per second that a few clients get without a pause.
@@ -172,12 +176,15 @@ func (o pressureOptions) measureCapacity(ctx context.Context, newCaller callerFa
 // measureSharedCapacity is measureCapacity while the bystanders take their part of the processors, as they do during
 // the overload.
 func (o pressureOptions) measureSharedCapacity(
-	ctx context.Context, newCaller callerFactory, b *bystanders,
+	ctx context.Context, newCaller callerFactory, b *bystanderProcess,
 ) (float64, error) {
-	var work sync.WaitGroup
-	defer work.Wait()
-	work.Go(func() { b.run(ctx, o.period) })
-	return o.measureCapacity(ctx, newCaller)
+	bystanderErr := make(chan error)
+	go func() {
+		_, err := b.run(o.period)
+		bystanderErr <- err
+	}()
+	capacity, err := o.measureCapacity(ctx, newCaller)
+	return capacity, errors.Join(err, <-bystanderErr)
 }
 
 // connectCallers returns n callers. Those that a server refuses try again at their first request.

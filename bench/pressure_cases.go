@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +34,7 @@ const overloadConnections = 3000
 
 func pressureCases() []pressureCase {
 	return []pressureCase{
+		{name: "busy-machine", prepare: busyMachine},
 		{name: "large-saves", multiple: 2.5, connections: overloadConnections, prepare: saves(20_000)},
 		{name: "small-saves", multiple: 2.5, connections: overloadConnections, prepare: saves(1_100)},
 		{name: "list-inserts", multiple: 2.5, connections: overloadConnections, prepare: listInserts(20_000)},
@@ -44,11 +48,30 @@ func pressureCases() []pressureCase {
 		{name: "nested-values", connections: 12, prepare: nestedValues},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
+		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
 		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
 		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
 		{name: "unknown-keys", connections: 300, noControl: true, prepare: unknownKeys},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
 	}
+}
+
+// busyMachine has no caller. Other programs take as much of the processors as three saturated nodes and a caller would,
+// until the target stops. The bystanders' latency is then the operating system's part of that in the other cases.
+func busyMachine(ctx context.Context, p *target) (callerFactory, error) {
+	ctx, stop := context.WithCancel(ctx)
+	go func() {
+		<-p.servers[0].exited
+		stop()
+	}()
+	for range (defaultNodes + 1) * runtime.GOMAXPROCS(0) {
+		loop := exec.CommandContext(ctx, "sh", "-c", "while kill -0 $PPID; do :; done")
+		if err := loop.Start(); err != nil {
+			return nil, err
+		}
+		go func() { _ = loop.Wait() }() // it ends by a signal
+	}
+	return nil, nil
 }
 
 // redisCaller returns the nth caller of the application "shop". Each request has the given number of commands.
@@ -192,6 +215,24 @@ func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
 		}
 		return writes(leader)
 	}, nil
+}
+
+// allSlots fills an application's slots of every kind at one follower, and sends expensive writes to the other.
+func allSlots(ctx context.Context, p *target) (callerFactory, error) {
+	const busy, other = 1, 2
+	reads, readsErr := pipelinedReads(ctx, p)
+	scans, scansErr := patterns(ctx, p)
+	loops, loopsErr := scripts(ctx, p)
+	inserts, insertsErr := listInserts(1_000_000)(ctx, p)
+	deletions := pipelines(p, slices.Repeat([][]byte{encodeCommand("DEL", "missing")}, 100)...)
+	shortDeletions := pipelines(p, slices.Repeat([][]byte{encodeCommand("DEL", "missing")}, 10)...)
+	atBusy := []callerFactory{reads, scans, loops, deletions, shortDeletions}
+	return func(nth int) *caller {
+		if kind := nth % (len(atBusy) + 1); kind < len(atBusy) {
+			return atBusy[kind](busy)
+		}
+		return inserts(other)
+	}, errors.Join(readsErr, scansErr, loopsErr, insertsErr)
 }
 
 // httpCaller returns the nth caller of the REST API. It comes from a network of its own within 127.0.0.0/8, as

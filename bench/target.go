@@ -26,6 +26,7 @@ type target struct {
 	urls           []string    // of the servers with the Redis protocol
 	redisAddresses []string    // of Hydrastore's servers with that protocol
 	apis           []string    // addresses of the servers with the REST API
+	adminKey       session.Key // of Hydrastore
 	replicas       int         // of a Redis master
 	hasSites       bool        // false for a commit whose keys are valid at every protected site
 	tls            *tls.Config // for clients; nil = plaintext
