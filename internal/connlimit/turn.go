@@ -2,7 +2,6 @@ package connlimit
 
 import (
 	"net"
-	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -24,7 +23,7 @@ const (
 )
 
 func newTurns(perProcessor int) *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(perProcessor*runtime.GOMAXPROCS(0), "connections")
+	return fairqueue.NewSemaphore(perProcessor*fairqueue.Processors(), "connections")
 }
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
