@@ -19,13 +19,13 @@ const (
 	recentWeight           = 0.8 // of the earlier intervals, so that the last half second counts most
 
 	// The run queue is congested if maxSlowPart of the recent waits for a thread took slowWait or longer. That part is
-	// below 1 % with 2,000 page views a second on two cores, and 3 to 30 % in the cases of bench -pressure.
+	// below 1 % with 2,000 page views a second on two cores, and was 3 to 32 % in four cases of bench -pressure.
 	slowWait    = 2 * time.Millisecond
 	maxSlowPart = 0.03
 	// minSlowWaits keeps chance out of it on a quiet node. The runtime samples one wait in eight.
 	minSlowWaits = 5
 
-	// oversubscriptionTime counts from the last congestion. Success hides the congestion, so only its end can show it.
+	// oversubscriptionTime counts from the last congestion. The spare threads can hide one that continues.
 	oversubscriptionTime = 10 * time.Second
 )
 
