@@ -33,7 +33,7 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 		return errIdleTimeoutForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
-	blob, err := s.mergeAttributes(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributes(rec, changes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}

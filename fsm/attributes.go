@@ -107,7 +107,7 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 		return contract.ErrVersionMismatch("attributes")
 	}
 	old := s.arena.Get(rec.attributes)
-	blob, err := s.mergeAttributes(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributes(rec, changes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -137,9 +137,9 @@ func (s *state) storeAttributes(slot sessionSlot, blob []byte) {
 	rec := s.sessions.mutable(slot)
 	s.releaseSealKeys(s.arena.Get(rec.attributes))
 	s.retainSealKeys(blob)
-	s.adjustUserCharge(rec, -1)
+	s.adjustCharges(rec, -1)
 	s.arena.Replace(&rec.attributes, blob)
-	s.adjustUserCharge(rec, 1)
+	s.adjustCharges(rec, 1)
 }
 
 // checkUnsealedAttributeChanges is checkAttributeChanges that also rejects sealed (encrypted) values.
@@ -152,15 +152,14 @@ func (s *state) checkUnsealedAttributeChanges(
 	return s.checkAttributeChanges(changes)
 }
 
-// mergeAttributes is attrs.Blob.Merge for a stored blob.
-func (s *state) mergeAttributes(
-	old attrs.Blob, changes attrs.Changes, maxBytes int,
-) (attrs.Blob, *session.Error) {
+// mergeAttributes is attrs.Blob.Merge for the attributes of a session, if the memory for the result is available.
+func (s *state) mergeAttributes(r *sessionRec, changes attrs.Changes, maxBytes int) (attrs.Blob, *session.Error) {
+	old := attrs.Blob(s.arena.Get(r.attributes))
 	blob, err := old.Merge(changes, maxBytes)
 	if err != nil {
 		return nil, err
 	}
-	return blob, s.checkMemoryGrowth(len(blob) - len(old))
+	return blob, s.checkSessionGrowth(r, len(blob)-len(old))
 }
 
 func isReservedAttribute(name string) bool {

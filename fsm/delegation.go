@@ -36,7 +36,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 		return err
 	}
 	if err := cmp.Or(s.checkDelegation(c, presented.slot),
-		s.checkMemoryGrowth(budget.SessionRecordBytes+len(c.UserAgent))); err != nil {
+		s.checkSessionGrowth(s.sessions.at(presented.slot), budget.SessionRecordBytes+len(c.UserAgent))); err != nil {
 		return err
 	}
 	if s.sessions.isKeyTaken(key) || s.sessions.findByID(id) != 0 {

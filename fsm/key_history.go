@@ -16,6 +16,9 @@ type retiredKey struct {
 	sealed  [keyseal.SuccessorBytes]byte
 }
 
+// retiredKeyBytes is the encoded size of a retiredKey in its grace period.
+const retiredKeyBytes = len(session.KeyHash{}) + 8 + keyseal.SuccessorBytes
+
 const (
 	gracesPerEntry = 512 // sessions cleaned up per entry; lookups check expiry themselves
 	gracesDegree   = 32
@@ -102,7 +105,9 @@ func (ss *sessionTable) setKeyHistory(slot sessionSlot, p *keyHistory) {
 		// normalize as decodeSession does, so that a replica restored from a snapshot counts the same memory
 		p.authMS = 0
 	}
+	ss.adjustServiceCharge(rec, -1)
 	ss.arena.Replace(&rec.keyHistory, p.encode())
+	ss.adjustServiceCharge(rec, 1)
 	ss.scheduleGraceExpiry(slot, p)
 }
 

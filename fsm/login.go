@@ -113,12 +113,11 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 			return err
 		}
 	}
-	if err := s.checkMemoryGrowth(s.loginGrowthBytes(c, &l)); err != nil && !l.isByAdmin() {
+	if err := s.checkLoginGrowth(c, &l); err != nil && !l.isByAdmin() {
 		return err
 	}
-	victims, err := s.planQuotaEviction(userGrowth{
-		user: l.user, permanent: l.flags&sessionPermanent != 0, kib: sessionChargeKiB(len(l.attributes) + len(c.UserAgent)),
-	})
+	chargeKiB := sessionChargeKiB(len(l.attributes) + len(c.UserAgent) + len(c.External.GetProvider().GetTokens()))
+	victims, err := s.planQuotaEviction(userGrowth{user: l.user, permanent: l.flags&sessionPermanent != 0, kib: chargeKiB})
 	if err != nil && !l.isByAdmin() {
 		return err
 	}
@@ -131,6 +130,10 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	if len(victims) > 0 {
 		s.events.setLoginActor(c, l.id)
 		s.evictAtUserQuota(victims)
+	}
+	if l.method == methodOIDC && c.External.SharesTokens {
+		s.events.setLoginActor(c, l.id)
+		s.shareTokensOfLogin(slot, c.External.Provider)
 	}
 	s.setSessionResult(slot, c.User, r)
 	return nil
@@ -215,9 +218,6 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sess
 	if rec.isFromProvider() {
 		s.sessions.setKeyHistory(slot, &keyHistory{authMS: min(c.External.AuthMs, s.ClockMS)})
 	}
-	if rec.isFromProvider() && c.External.SharesTokens {
-		s.shareTokensOfLogin(slot, c.External.Provider)
-	}
 	if c.External != nil {
 		s.confirmSiteKeys(l.user, l.relations.claims)
 	}
@@ -238,11 +238,14 @@ func errProviderIdentityForbidden() *session.Error {
 		Message: "only services and admins may specify a user's identity at an identity provider"}
 }
 
-// loginGrowthBytes returns about how much memory a login adds.
-func (s *state) loginGrowthBytes(c *fsmpb.CreateSession, l *loginRequest) int {
-	bytes := budget.SessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT()
+// checkLoginGrowth returns an error if the memory that a login adds is not available.
+func (s *state) checkLoginGrowth(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
+	bytes := budget.SessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT() + s.pinGrowthBytes(c, l)
 	if l.user == 0 {
 		bytes += budget.UserRecordBytes + int(mem.BlobSize(len(c.User)))
 	}
-	return bytes + s.pinGrowthBytes(c, l)
+	if l.method&confinedToPolicy != 0 {
+		return s.checkServiceGrowth(l.policy, bytes)
+	}
+	return s.checkMemoryGrowth(bytes)
 }

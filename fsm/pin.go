@@ -79,10 +79,23 @@ func (s *state) checkPin(slot userSlot, p session.Pin) *session.Error {
 		return contract.ErrUserDisabled()
 	case pinned != 0 && pinned != slot:
 		return contract.ErrSubjectHasOtherName()
-	case pinned == 0 && slot != 0 && (s.users.at(slot).outlivesSessions() || s.hasActiveSession(slot)):
+	case pinned == 0 && slot != 0 && (s.users.at(slot).outlivesSessions() || s.hasActiveNativeSession(slot)):
 		return contract.ErrNameOfOtherUser()
 	}
 	return nil
+}
+
+// hasActiveNativeSession ignores the sessions of applications. One in the realm of the cluster may name a provider's
+// user who has not logged in here yet.
+func (s *state) hasActiveNativeSession(user userSlot) bool {
+	for _, head := range s.users.links.At(user).heads {
+		for slot := head; slot != 0; slot = s.nextSkippingApplications(slot) {
+			if !s.sessions.at(slot).belongsToApplication() && s.isActive(slot) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // pinGrowthBytes returns the memory that a login needs for its pin.

@@ -38,6 +38,21 @@ func TestPin_RejectsNamesInUse(t *testing.T) {
 	l.must(subjectLogin(4, "pinned", "s-2"))
 }
 
+func TestPin_IgnoresSessionsOfApplications(t *testing.T) {
+	t.Parallel()
+	a := &shop{log: newLog(t, fsm.Options{}), name: "shop", ids: 100}
+	shared := application("shop", 0)
+	shared.Settings.Realm = session.ClusterRealm
+	a.must(putApplication(shared))
+	for n, user := range []string{"corp.ann", "corp.ann", "corp.bob", "corp.bob"} {
+		a.done(setText(1+n, "cart", user))
+	}
+	a.must(create(trustedLogin(1001, "corp.bob")))
+	a.must(subjectLogin(1002, "corp.ann", "s-1"))
+	a.wantText(1, "cart")
+	a.wantCode(subjectLogin(1003, "corp.bob", "s-2"), session.CodeForbidden)
+}
+
 func TestPin_AdmitsNoOtherLogin(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})

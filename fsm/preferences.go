@@ -20,14 +20,17 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 	if err != nil {
 		return err
 	}
-	user := s.sessions.at(presented.slot).user
-	old := s.arena.Get(s.users.at(user).preferences)
-	blob, err := s.mergeAttributes(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
+	rec := s.sessions.at(presented.slot)
+	old := attrs.Blob(s.arena.Get(s.users.at(rec.user).preferences))
+	blob, err := old.Merge(changes, attrs.SizeLimit(c.MaxAttributesBytes))
+	if err == nil {
+		err = s.checkPreferenceGrowth(rec, len(blob)-len(old))
+	}
 	if err != nil {
 		return withField("preferences", err)
 	}
 	if !bytes.Equal(blob, old) {
-		u := s.users.mutable(user)
+		u := s.users.mutable(rec.user)
 		s.users.setPreferences(u, blob)
 	}
 	s.recordTouch(presented.slot, true)

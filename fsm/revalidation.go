@@ -106,17 +106,22 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession, r *fsmpb.Result) *
 	if c.SharesTokens {
 		slots = append(slots, s.otherSessionsOfSubject(slot)...)
 	}
+	var growthKiB int64
 	for _, slot := range slots {
 		switch {
 		case c.Provider == nil:
 			s.events.setSystemActor()
 			s.removeAndReport(slot, cause)
 		case c.Claims == nil:
-			s.sessions.replaceProviderSession(slot, s.sessions.relationsOf(s.sessions.at(slot)).claims, c.Provider)
+			growthKiB += s.replaceProviderSession(slot, s.sessions.relationsOf(s.sessions.at(slot)).claims, c.Provider)
 		default:
 			s.sessions.keepRoles(slot, roles)
-			s.sessions.replaceProviderSession(slot, claims, c.Provider)
+			growthKiB += s.replaceProviderSession(slot, claims, c.Provider)
 		}
+	}
+	if growthKiB > 0 {
+		s.events.setSystemActor()
+		s.evictAfterGrowth(slot, growthKiB)
 	}
 	table.SetCount(r, uint64(len(slots)))
 	return nil
@@ -127,10 +132,12 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession, r *fsmpb.Result) *
 func (s *state) shareTokensOfLogin(created sessionSlot, m *fsmpb.ProviderSession) {
 	rec := *s.sessions.at(created)
 	claims := s.sessions.relationsOf(&rec).claims
+	var growthKiB int64
 	for _, slot := range s.otherSessionsOfSubject(created) {
 		s.sessions.keepRoles(slot, rec.roles)
-		s.sessions.replaceProviderSession(slot, claims, m)
+		growthKiB += s.replaceProviderSession(slot, claims, m)
 	}
+	s.evictAfterGrowth(created, growthKiB)
 }
 
 // sharedTokenWork is the processor time for replacing the tokens of one session. BenchmarkTokenSharingLogin measures
@@ -175,12 +182,20 @@ func (ss *sessionTable) keepRoles(slot sessionSlot, roles uint8) {
 	rec.roles = commonRoles(rec.roles, roles)
 }
 
-// replaceProviderSession replaces the claims, tokens and due time of a session from an identity provider.
-func (ss *sessionTable) replaceProviderSession(slot sessionSlot, claims sessionClaims, m *fsmpb.ProviderSession) {
+// replaceProviderSession replaces the claims, tokens and due time of a session from an identity provider. It returns
+// by how much the session's charge has grown, which may be negative.
+func (s *state) replaceProviderSession(
+	slot sessionSlot, claims sessionClaims, m *fsmpb.ProviderSession,
+) (growthKiB int64) {
+	ss := &s.sessions
+	beforeKiB := s.chargeKiB(ss.at(slot))
+	s.adjustCharges(ss.at(slot), -1)
 	ss.releaseProviderSession(slot, ss.relationsOf(ss.at(slot)).claims)
 	claims = ss.withProviderSession(claims, m)
 	ss.setClaims(slot, claims)
 	ss.scheduleRevalidation(slot, claims)
+	s.adjustCharges(ss.at(slot), 1)
+	return s.chargeKiB(ss.at(slot)) - beforeKiB
 }
 
 func (s *state) providerSessionAt(slot sessionSlot) contract.ProviderSession {

@@ -112,7 +112,12 @@ func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, pres
 	if full && s.rotationGraceMS(presented.slot, rot) > 0 {
 		return contract.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
 	}
-	return nil
+	rec := s.sessions.at(presented.slot)
+	isAdmin := s.effectiveRoles(rec)&roleAdmin != 0 // may have to reauthenticate in order to free memory
+	if isAdmin || len(p.retired) == contract.MaxRetiredKeys {
+		return nil
+	}
+	return s.checkSessionGrowth(rec, retiredKeyBytes)
 }
 
 // checkReauthentication authorizes a reauthentication by the same rules as a login.

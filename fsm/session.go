@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"math"
 
 	"github.com/google/btree"
 
@@ -99,6 +100,8 @@ type sessionTable struct {
 	live                                   int // neither permanent nor revoked
 	revoked                                int // covered by a bulk revocation, not permanent
 	permanentRevoked                       int // covered by a bulk revocation, permanent
+
+	serviceBytes [math.MaxUint8 + 1]int64 // by policy; see adjustServiceCharge
 }
 
 // clear discards all sessions. Sequence numbers continue.
@@ -203,7 +206,7 @@ func (s *state) storeSession(rec sessionRec) sessionSlot {
 	ss.lastSeq = rec.seq
 	ss.n++
 	s.adjustSessionCounts(&rec, 1)
-	s.adjustUserCharge(&rec, 1)
+	s.adjustCharges(&rec, 1)
 	return slot
 }
 
@@ -220,17 +223,17 @@ func (s *state) removeSession(slot sessionSlot, cause SessionEndCause) {
 		s.removed(rec.id, cause)
 	}
 	sessionKeys{s}.ended(slot, cause)
+	s.sessions.dropKeyHistory(slot)
+	s.adjustCharges(ss.at(slot), -1) // while it has its tokens
 	s.unindexRelations(slot)
 	s.sessions.freeDeviceBinding(slot)
 	s.adjustSessionCounts(&rec, -1)
-	s.adjustUserCharge(&rec, -1)
 	s.timers.unschedule(slot)
 	s.sessions.removeFromAddressIndex(slot, rec.address)
 	s.removeFromUserIndex(slot, &rec)
 	ss.order.Remove(rec.seq)
 	ss.byID.Remove(s.Hasher.HashRandomBytes(rec.id[:]), slot)
 	ss.byKey.Remove(s.Hasher.HashRandomBytes(rec.key[:]), slot)
-	s.sessions.dropKeyHistory(slot)
 	s.releaseSealKeys(s.arena.Get(rec.attributes))
 	s.arena.Free(rec.attributes)
 	s.arena.Free(rec.userAgent)

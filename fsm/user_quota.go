@@ -21,7 +21,7 @@ const (
 	permittedSessionKiB = 2
 )
 
-// sessionChargeKiB returns the charge for a session whose user agent and attributes have the given size together.
+// sessionChargeKiB returns the charge for a session whose user agent, attributes and tokens have the given size together.
 func sessionChargeKiB(bytes int) int64 { return int64(sessionBaseBytes+bytes+1023) >> 10 }
 
 // chargeKiB returns how much of its user's quota a session takes.
@@ -29,11 +29,20 @@ func (s *state) chargeKiB(r *sessionRec) int64 {
 	if r.belongsToApplication() {
 		return 0
 	}
-	return sessionChargeKiB(len(s.arena.Get(r.userAgent)) + len(s.arena.Get(r.attributes)))
+	return s.chargeWithAttributesKiB(r, s.arena.Get(r.attributes))
 }
 
-// adjustUserCharge adds a session to (delta = 1) or removes it from (delta = -1) the memory that its user is charged.
-func (s *state) adjustUserCharge(r *sessionRec, delta int64) {
+func (s *state) chargeWithAttributesKiB(r *sessionRec, attributes []byte) int64 {
+	bytes := len(s.arena.Get(r.userAgent)) + len(attributes)
+	if r.isFromProvider() {
+		bytes += len(s.arena.Get(s.sessions.relationsOf(r).claims.tokens))
+	}
+	return sessionChargeKiB(bytes)
+}
+
+// adjustCharges adds a session to (delta = 1) or removes it from (delta = -1) the quotas of its user and its service.
+func (s *state) adjustCharges(r *sessionRec, delta int64) {
+	s.sessions.adjustServiceCharge(r, delta)
 	charged := &s.users.links.At(r.user).chargedKiB[permanenceIndex(r.isPermanent())]
 	*charged = uint32(int64(*charged) + delta*s.chargeKiB(r))
 }
@@ -77,7 +86,7 @@ type userGrowth struct {
 // attributeGrowth returns the growth of a session whose attributes are replaced by blob.
 func (s *state) attributeGrowth(slot sessionSlot, blob []byte) userGrowth {
 	r := s.sessions.at(slot)
-	kib := sessionChargeKiB(len(s.arena.Get(r.userAgent))+len(blob)) - s.chargeKiB(r)
+	kib := s.chargeWithAttributesKiB(r, blob) - s.chargeKiB(r)
 	return userGrowth{user: r.user, permanent: r.isPermanent(), kib: kib, keep: slot}
 }
 
@@ -92,7 +101,7 @@ func (s *state) planQuotaEviction(g userGrowth) (victims []uint64, err *session.
 	wantedKiB := min(excessKiB, 2*g.kib)
 	freedKiB, skipped := int64(0), 0
 	slot := *s.users.links.At(g.user).ringHead(g.permanent)
-	for ; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; slot = s.nextQuotaCandidate(slot) {
+	for ; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; slot = s.nextSkippingApplications(slot) {
 		if s.isEvictableFor(slot, g) {
 			r := s.sessions.at(slot)
 			victims = append(victims, r.seq)
@@ -107,9 +116,9 @@ func (s *state) planQuotaEviction(g userGrowth) (victims []uint64, err *session.
 	return victims, nil
 }
 
-// nextQuotaCandidate returns the user's next session in the order of creation, or 0. It passes a run of applications'
-// sessions in one step, because an application decides how many there are.
-func (s *state) nextQuotaCandidate(slot sessionSlot) sessionSlot {
+// nextSkippingApplications returns the user's next session in the order of creation, or 0. It passes a run of
+// applications' sessions in one step, because an application decides how many there are.
+func (s *state) nextSkippingApplications(slot sessionSlot) sessionSlot {
 	r := s.sessions.at(slot)
 	user := s.users.links.At(r.user)
 	if r.belongsToApplication() && !s.users.isBulkRevoked(s.users.at(r.user), r) { // so the later ones are in the treap
@@ -148,6 +157,16 @@ func (s *state) evictAtUserQuota(victims []uint64) {
 			s.removeEndedSession(slot)
 		}
 	}
+}
+
+// evictAfterGrowth brings the user of a session back within its quota, after a growth that could not be rejected. It
+// spares that session.
+func (s *state) evictAfterGrowth(keep sessionSlot, growthKiB int64) {
+	r := s.sessions.at(keep)
+	excessKiB := s.userExcessKiB(r.user, r.isPermanent(), 0)
+	g := userGrowth{user: r.user, permanent: r.isPermanent(), kib: min(growthKiB, excessKiB), keep: keep}
+	victims, _ := s.planQuotaEviction(g) // none if too few can be evicted
+	s.evictAtUserQuota(victims)
 }
 
 // errUserQuota rejects a write for which too few of the user's sessions can be evicted.

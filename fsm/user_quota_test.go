@@ -89,6 +89,57 @@ func TestUserQuota_CountsDelegatedSessions(t *testing.T) {
 	}
 }
 
+// largeTokens make a session cost 16 KiB.
+var largeTokens = make([]byte, 15<<10)
+
+func TestUserQuota_CountsTokens(t *testing.T) {
+	t.Parallel()
+	const sessions = 100
+	small := func(n int) *fsmpb.Command { return create(providerLogin(n, "corp.ann")) }
+	large := func(n int, shares bool) *fsmpb.Command {
+		c := providerLogin(n, "corp.ann")
+		c.External.Provider.Tokens, c.External.SharesTokens = largeTokens, shares
+		return create(c)
+	}
+	renew := func(n int, shares bool) *fsmpb.Command {
+		return revalidate(&fsmpb.RevalidateSession{
+			Id: bytesOf(idOf(n)), DueMs: start + 300_000, SharesTokens: shares,
+			Provider: &fsmpb.ProviderSession{Tokens: largeTokens, DueMs: start + 400_000},
+		})
+	}
+	for name, grow := range map[string]func(l *log){
+		"logins": func(l *log) {
+			for n := 1; n <= sessions; n++ {
+				l.must(large(sessions+n, false))
+			}
+		},
+		"revalidations": func(l *log) {
+			for n := 1; n <= sessions; n++ {
+				l.must(renew(n, false))
+			}
+		},
+		"a login that shares them":        func(l *log) { l.must(large(sessions+1, true)) },
+		"a revalidation that shares them": func(l *log) { l.must(renew(1, true)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{})
+			l.must(reportMemory(smallNodeBytes, ""))
+			for n := 1; n <= sessions; n++ {
+				l.must(small(n))
+			}
+			grow(l)
+			if got := l.m.MemoryBytes(); got > contract.MinUserBytes*9/8 || got < contract.MinUserBytes*7/8 {
+				t.Errorf("the user holds %d bytes, want about %d", got, contract.MinUserBytes)
+			}
+			for n := 1; n <= smallQuota; n++ { // the charge ends with the tokens
+				l.must(small(1000 + n))
+			}
+			wantActive(l, 1001, 1000+smallQuota, smallQuota)
+		})
+	}
+}
+
 func TestUserQuota_SparesParentOfGrowingSession(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
@@ -194,6 +245,23 @@ func TestMemoryBudget_UsersLeaveQuotasOfApplications(t *testing.T) {
 	if got := a.m.UserMemoryUsage(); got < 0.99 {
 		t.Errorf("got a usage of %v when logins are rejected", got)
 	}
+}
+
+func TestMemoryBudget_RotationsLeaveQuotasOfApplications(t *testing.T) {
+	t.Parallel()
+	const admin, successors = 100_000, 200_000
+	a := newShop(t, fsm.Options{})
+	a.must(reportMemory(smallNodeBytes, ""))
+	a.must(create(providerLogin(admin, "corp.root")))
+	fillWithUsers(a.log)
+	for n := 1; n <= 100; n++ {
+		a.do(rotate(rotationRequest(n, successors+n)))
+	}
+	a.wantCode(rotate(rotationRequest(101, successors+101)), session.CodeOutOfMemory)
+	if got := a.m.UserMemoryUsage(); got > 1.0001 {
+		t.Errorf("rotations have raised the usage to %v", got)
+	}
+	a.must(rotate(rotationRequest(admin, successors+admin)))
 }
 
 func TestMemoryBudget_ApplicationPaysForNamesOfItsUsers(t *testing.T) {

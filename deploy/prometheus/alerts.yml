@@ -96,11 +96,11 @@ groups:
           description: Raise the limit of the policy or the cluster, or revoke unneeded sessions.
 
       - alert: HydrastoreMemoryBudget
-        expr: max by (job) (hydrastore_user_memory_used) > 0.9
+        expr: max by (job) (hydrastore_user_memory_used) > 0.8
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the memory for users is used. At 100% logins are rejected."
+          summary: "{{ $value | humanizePercentage }} of the memory for users is used. Logins will soon be rejected."
           description: Give the smallest node more memory, lower the quotas of applications, or revoke sessions.
 
       - alert: HydrastoreApplicationShare

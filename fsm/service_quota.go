@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// A service can log in any name, so the user quota does not bound it. The sessions that services have created under one
+// policy therefore share a quota in the users' part of the budget. Services with the same policy can already end each
+// other's sessions (docs/adr/0135).
+
+// serviceQuotaFactor is the quota of a policy's services, as a multiple of the users' free memory. One policy can thus
+// fill seven eighths, and another can still grow until it is as large. This is the dynamic threshold of Choudhury and
+// Hahne (1998).
+const serviceQuotaFactor = 7
+
+// isFromService reports whether a service has created the session or its parent.
+func (ss *sessionTable) isFromService(r *sessionRec) bool {
+	if r.isDelegated() {
+		r = ss.at(ss.parentOf(r))
+	}
+	return r.methods&confinedToPolicy != 0
+}
+
+// adjustServiceCharge adds a session to (delta = 1) or removes it from (delta = -1) the memory that the services of its
+// policy are charged. The charge includes a user record, which the session may be alone in keeping.
+func (ss *sessionTable) adjustServiceCharge(r *sessionRec, delta int64) {
+	if !ss.isFromService(r) {
+		return
+	}
+	blobs := len(ss.arena.Get(r.userAgent)) + len(ss.arena.Get(r.attributes)) + len(ss.arena.Get(r.keyHistory))
+	ss.serviceBytes[r.policy] += delta * int64(budget.SessionRecordBytes+budget.UserRecordBytes+blobs)
+}
+
+// checkSessionGrowth is checkMemoryGrowth for bytes that are added to a session, or to a new delegated one of it.
+func (s *state) checkSessionGrowth(r *sessionRec, bytes int) *session.Error {
+	if s.sessions.isFromService(r) {
+		return s.checkServiceGrowth(r.policy, bytes)
+	}
+	return s.checkMemoryGrowth(bytes)
+}
+
+// checkServiceGrowth is checkMemoryGrowth for the sessions of a policy's services.
+func (s *state) checkServiceGrowth(policy uint8, bytes int) *session.Error {
+	if err := s.checkMemoryGrowth(bytes); err != nil {
+		return err
+	}
+	if s.exceedsServiceQuota(s.sessions.serviceBytes[policy], bytes) {
+		return s.errServiceQuota(policy)
+	}
+	return nil
+}
+
+// checkPreferenceGrowth is checkMemoryGrowth for preferences that are written with the given session. They outlive it,
+// so no policy is charged. For a service's session, all memory of users therefore counts as the service's.
+func (s *state) checkPreferenceGrowth(r *sessionRec, bytes int) *session.Error {
+	if used, _ := s.userMemory(nil); s.sessions.isFromService(r) && s.exceedsServiceQuota(used, bytes) {
+		return s.errOutOfMemory()
+	}
+	return s.checkMemoryGrowth(bytes)
+}
+
+func (s *state) exceedsServiceQuota(chargedBytes int64, growthBytes int) bool {
+	if growthBytes <= 0 || s.budget.Bytes() == 0 {
+		return false
+	}
+	used, available := s.userMemory(nil)
+	free := available - used - int64(growthBytes)
+	return chargedBytes+int64(growthBytes) > serviceQuotaFactor*free
+}
+
+// errServiceQuota rejects a write that would take memory which is left for others.
+func (s *state) errServiceQuota(policy uint8) *session.Error {
+	return &session.Error{Code: session.CodeOutOfMemory, Message: fmt.Sprintf(
+		"the sessions that services have created under the policy %s fill their quota of the cluster's memory; "+
+			"an admin can revoke some of them, lower the quotas of applications, or %s",
+		s.policies.at(policy).Name, s.budget.Smallest().Advice())}
+}

@@ -1,0 +1,158 @@
+package fsm_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// The sessions of two services, each of which has a policy of its name.
+const greedyKey, modestKey = 1, 2
+
+var serviceNames = map[int]string{greedyKey: "greedy", modestKey: "modest"}
+
+// services is a cluster whose users have 4 MiB, and a source of unused key numbers.
+type services struct {
+	*log
+	last int
+}
+
+func newServices(t *testing.T) *services {
+	s := &services{log: newShop(t, fsm.Options{}).log, last: 1000}
+	s.must(reportMemory(smallNodeBytes, ""))
+	for _, key := range []int{greedyKey, modestKey} {
+		name := serviceNames[key]
+		s.must(putPolicy(timers(name, 60_000, 0, 0)))
+		service := account(name, "a hash", fsmpb.Role_ROLE_SERVICE)
+		service.Policies = &fsmpb.NameList{Names: []string{name}}
+		s.must(putUser(service))
+		s.must(s.passwordLogin(key, name))
+	}
+	s.must(putUser(account("ann", "a hash", fsmpb.Role_ROLE_USER)))
+	return s
+}
+
+func (s *services) nextKey() int {
+	s.last++
+	return s.last
+}
+
+func (s *services) passwordLogin(key int, name string) *fsmpb.Command {
+	user, _ := s.m.User(name)
+	return create(&fsmpb.CreateSession{
+		KeyHash: bytesOf(keyOf(key)), Id: bytesOf(idOf(key)), User: name, UserVersion: user.Version,
+	})
+}
+
+// loginBy returns a service's login of a new user. The session's key is s.last.
+func (s *services) loginBy(service int) *fsmpb.Command {
+	key := s.nextKey()
+	c := trustedLogin(key, fmt.Sprint("user", key))
+	c.Caller, c.Policy = callerKey(service), serviceNames[service]
+	return create(c)
+}
+
+// fits reports whether the cluster had the memory for a command.
+func (s *services) fits(c *fsmpb.Command) bool {
+	s.t.Helper()
+	code := codeOf(s.do(c))
+	if code != "" && code != session.CodeOutOfMemory {
+		s.t.Fatalf("got %s for %v", code, c)
+	}
+	return code == ""
+}
+
+// serviceGrowths has each way in which a service can make a session take more memory.
+var serviceGrowths = map[string]func(s *services, key int){
+	"logins":     func(*services, int) {},
+	"attributes": func(s *services, key int) { s.fits(fillAttributes(key)) },
+	"delegations": func(s *services, key int) {
+		for range contract.MaxDelegatedSessions {
+			s.fits(delegate(delegation(key, s.nextKey())))
+		}
+	},
+	"rotations": func(s *services, key int) {
+		for i := 0; i < contract.MaxRetiredKeys && s.fits(rotate(rotationRequest(key, s.nextKey()))); i++ {
+			key = s.last
+		}
+	},
+	"preferences": func(s *services, key int) {
+		change := &fsmpb.AttributeChange{Name: "theme", Value: fmt.Appendf(nil, "%q", strings.Repeat("x", 3800))}
+		s.fits(patchPreferences(&fsmpb.PatchPreferences{
+			KeyHash: bytesOf(keyOf(key)), Changes: []*fsmpb.AttributeChange{change},
+		}))
+	},
+}
+
+func (s *services) wantRoomForOthers() {
+	s.t.Helper()
+	if got := s.m.UserMemoryUsage(); got < 0.8 {
+		s.t.Errorf("the service is rejected at a usage of %.2f", got)
+	}
+	s.must(s.passwordLogin(s.nextKey(), "ann"))
+	for range 100 {
+		s.must(s.loginBy(modestKey))
+	}
+	s.must(fillAttributes(s.last))
+}
+
+func TestServiceQuota_LeavesMemoryForOtherLogins(t *testing.T) {
+	t.Parallel()
+	for name, grow := range serviceGrowths {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newServices(t)
+			for s.fits(s.loginBy(greedyKey)) {
+				grow(s, s.last)
+			}
+			s.reinstall()
+			s.wantCode(s.loginBy(greedyKey), session.CodeOutOfMemory)
+			s.wantRoomForOthers()
+		})
+	}
+}
+
+func TestServiceQuota_BoundsGrowthOfExistingSessions(t *testing.T) {
+	t.Parallel()
+	for name, grow := range serviceGrowths {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newServices(t)
+			first := s.last + 1
+			for s.fits(s.loginBy(greedyKey)) {
+			}
+			for key := range 1000 {
+				grow(s, first+key)
+			}
+			s.wantRoomForOthers()
+		})
+	}
+}
+
+func TestServiceQuota_IsReleasedWithTheSessions(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	fill := func() (logins []int) {
+		for s.fits(s.loginBy(greedyKey)) {
+			key := s.last
+			logins = append(logins, key)
+			for _, way := range []string{"attributes", "delegations", "rotations"} {
+				serviceGrowths[way](s, key)
+			}
+		}
+		return logins
+	}
+	s.last = 100_000 // all names have the same length
+	logins := fill()
+	for _, key := range logins {
+		s.must(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(key)), Caller: system()}))
+	}
+	if again := fill(); len(again) != len(logins) {
+		t.Errorf("%d logins fit at first, and %d after their revocation", len(logins), len(again))
+	}
+}
