@@ -70,8 +70,8 @@ func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*cont
 // algorithm and iss. Its VerifyLogout requires exp, which the specification added in its errata of 2023, and which Ory
 // Hydra, Glewlwyd and LemonLDAP::NG omit.
 func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*contract.ProviderLogout, error) {
-	if !jwtlimit.HasSmallHeader(rawToken) {
-		return nil, errInvalidToken("the token's header is malformed, or has too many values")
+	if !jwtlimit.HasFewValues(rawToken) {
+		return nil, errInvalidToken("the token is malformed, or has too many values")
 	}
 	var header struct {
 		Type string `json:"typ"`

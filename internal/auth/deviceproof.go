@@ -60,7 +60,7 @@ func VerifyDeviceProof(publicKey []byte, token string) (challenge string, err er
 
 // parseDeviceToken parses, but does not verify, a token that uses one of the two algorithms that browsers support.
 func parseDeviceToken(token string) (*jose.JSONWebSignature, error) {
-	if len(token) > contract.MaxDeviceProofBytes || !jwtlimit.HasSmallHeader(token) {
+	if len(token) > contract.MaxDeviceProofBytes || !jwtlimit.HasFewValues(token) {
 		return nil, errInvalidDeviceProof
 	}
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.ES256, jose.RS256})
