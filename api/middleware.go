@@ -61,6 +61,7 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 	if r := c.Request(); !isCheck(r.Method, c.Path()) && !isProbe(c.Path()) {
 		ctx, slot := contract.WithRequestSlot(r.Context(), requestKind(r.Method))
 		defer slot.Release()
+		c.Response().Before(slot.EndEncoding)
 		c.SetRequest(r.WithContext(rt.withTurns(ctx, r)))
 	}
 	var code session.Code

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"sync"
@@ -203,4 +205,34 @@ func TestBudget_FullBudgetFailsNoSmallRequest(t *testing.T) {
 			}
 		}
 	})
+}
+
+// observedWriter calls beforeWrite when a response is about to reach the client.
+type observedWriter struct {
+	*httptest.ResponseRecorder
+	beforeWrite func()
+}
+
+func (w observedWriter) Write(b []byte) (int, error) {
+	w.beforeWrite()
+	return w.ResponseRecorder.Write(b)
+}
+
+func TestEncodingSlot_EndsBeforeResponseIsWritten(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, func(*api.Config) {})
+	var steps []string
+	h.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
+		return contract.TakeEncodingSlot(ctx, func() (func(), error) {
+			steps = append(steps, "acquire")
+			return func() { steps = append(steps, "release") }, nil
+		})
+	})
+	r := httptest.NewRequest("GET", "/v1/cluster", nil)
+	r.Header.Set("Authorization", "Bearer "+h.admin.Reveal())
+	w := observedWriter{httptest.NewRecorder(), func() { steps = append(steps, "write") }}
+	h.server.Handler(false).ServeHTTP(w, r)
+	if got, want := strings.Join(steps, " "), "acquire release write"; got != want || w.Code != http.StatusOK {
+		t.Errorf("got %q and status %d, want %q", got, w.Code, want)
+	}
 }

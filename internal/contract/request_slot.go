@@ -10,14 +10,15 @@ import (
 type RequestSlot struct {
 	kind string
 
-	mu      sync.Mutex
-	release func() // nil = none is held
+	mu          sync.Mutex
+	release     func() // nil = none is held
+	endEncoding func() // releases the slot of TakeEncodingSlot; nil = none is held
 }
 
 type requestSlotKey struct{}
 
 // WithRequestSlot lets services limit a caller's requests in progress. Requests of different kinds, such as HTTP
-// methods, do not wait for each other. The protocol must call Release.
+// methods, do not wait for each other. The protocol must call EndEncoding and Release.
 func WithRequestSlot(ctx context.Context, kind string) (context.Context, *RequestSlot) {
 	slot := &RequestSlot{kind: kind}
 	return context.WithValue(ctx, requestSlotKey{}, slot), slot
@@ -40,8 +41,35 @@ func TakeRequestSlot(ctx context.Context, acquire func(kind string) (release fun
 	return err
 }
 
-// Release frees the slot, if the request has taken one.
+// TakeEncodingSlot calls acquire for a slot that the request holds until the protocol has encoded the response. It does
+// nothing if the request already holds such a slot, or ctx is not from WithRequestSlot.
+func TakeEncodingSlot(ctx context.Context, acquire func() (release func(), err error)) (err error) {
+	slot, ok := ctx.Value(requestSlotKey{}).(*RequestSlot)
+	if !ok {
+		return nil
+	}
+	slot.mu.Lock()
+	defer slot.mu.Unlock()
+	if slot.endEncoding == nil {
+		slot.endEncoding, err = acquire()
+	}
+	return err
+}
+
+// EndEncoding frees the slot of TakeEncodingSlot, if the request has taken one. The protocol must call it before it
+// writes, because a client that does not read would otherwise keep a slot that all callers share.
+func (s *RequestSlot) EndEncoding() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.endEncoding != nil {
+		s.endEncoding()
+		s.endEncoding = nil
+	}
+}
+
+// Release frees the slots that the request has taken.
 func (s *RequestSlot) Release() {
+	s.EndEncoding()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.release != nil {

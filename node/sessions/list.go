@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/internal/scan"
@@ -19,6 +20,7 @@ type ListService struct {
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
 	owner      string
+	largePages *fairqueue.Semaphore
 }
 
 // ListSessions returns one page of the active sessions that match f, in creation order or, with p.Newest, in reverse. A
@@ -71,6 +73,11 @@ func (s *ListService) list(
 	page := scan.Page(ctx, s.fsm, scan.PageRequest{
 		Filter: f, Newest: p.Newest, FromSeq: after, Limit: limit, WithAnonymous: withAnonymous,
 	})
+	if isLargePage(page.Items) {
+		if err := s.awaitEncodingSlot(ctx, caller.Session()); err != nil {
+			return session.SessionList{}, err
+		}
+	}
 	list := session.SessionList{
 		Items: make([]session.Session, len(page.Items)), ResponseMeta: s.core.ResponseMetaForRead(c, caller.ReadPoint()),
 	}

@@ -98,7 +98,9 @@ func New(c Config) *Sessions {
 			core: c.Core, fsm: c.FSM, sealing: c.Sealing, responses: responses, deviceCookie: c.DeviceCookie, random: c.Random,
 			keyRate: keyRate, logger: c.Logger,
 		},
-		ListService: &ListService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, owner: c.Owner},
+		ListService: &ListService{
+			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, owner: c.Owner, largePages: newLargePageSlots(),
+		},
 		RevocationService: &RevocationService{
 			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, keys: c.Keys, owner: c.Owner,
 		},

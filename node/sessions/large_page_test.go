@@ -1,0 +1,49 @@
+package sessions_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func TestLargePages_AreEncodedInTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		service := contract.Call{Key: s.AddUser(t, "portal", "a long enough password", session.RoleService)}
+		// list logs a new user in as often as asked, lists its sessions and leaves the response unwritten.
+		users := 0
+		list := func(sessions int, want session.Code) *contract.RequestSlot {
+			t.Helper()
+			users++
+			var user session.IssuedSession
+			var err error
+			for range sessions {
+				user, err = s.Login(t.Context(), service, session.Login{User: fmt.Sprint("user", users), Trusted: true})
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			ctx, slot := contract.WithRequestSlot(t.Context(), "GET")
+			filter := session.Filter{User: fmt.Sprint("user", users)}
+			_, err = s.ListSessions(ctx, contract.Call{Key: user.Key}, filter, session.PageRequest{Limit: 100})
+			if session.CodeOf(err) != want {
+				t.Errorf("a list of %d sessions: got %v, want %q", sessions, err, want)
+			}
+			return slot
+		}
+		var last *contract.RequestSlot
+		for range (max(1, fairqueue.Processors()/2) + 1) / 2 { // the service gets half of the node's slots
+			last = list(100, "")
+		}
+		list(100, session.CodeOverloaded)
+		list(10, "")
+		last.EndEncoding()
+		list(100, "")
+	})
+}
