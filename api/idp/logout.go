@@ -47,6 +47,9 @@ func errInvalidToken(message string) error { return session.Invalid("logout_toke
 // VerifyLogoutToken verifies a token of OpenID Connect Back-Channel Logout 1.0, and returns the sessions that it
 // selects. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read), CodeOverloaded.
 func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*contract.ProviderLogout, error) {
+	if !jwtlimit.HasFewValues(token) {
+		return nil, errInvalidToken("logout_token is not a signed token (JWT), or has too many values")
+	}
 	var unverified struct {
 		Issuer string `json:"iss"` // selects the keys that verify the token
 	}
@@ -70,9 +73,6 @@ func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*cont
 // algorithm and iss. Its VerifyLogout requires exp, which the specification added in its errata of 2023, and which Ory
 // Hydra, Glewlwyd and LemonLDAP::NG omit.
 func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*contract.ProviderLogout, error) {
-	if !jwtlimit.HasFewValues(rawToken) {
-		return nil, errInvalidToken("the token is malformed, or has too many values")
-	}
 	var header struct {
 		Type string `json:"typ"`
 	}

@@ -6,31 +6,48 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/node/internal/scan"
 )
 
-// A page of hundreds of sessions takes more than 10 ms to encode. Go then preempts its goroutine, so turns do not bound
-// how many are runnable. Nor does the limit on a user's requests, because a service can log in any number of users.
+// A page of hundreds of sessions takes more than 10 ms to copy and encode. Go then preempts its goroutine, so turns do
+// not bound how many are runnable. Nor does the limit on a user's requests: a service has none, and can log in any
+// number of users.
 
+// A page within both limits takes less than a millisecond.
 const (
-	// smallPageBytes take about a millisecond to encode.
-	smallPageBytes = 32 << 10
-	// encodedSessionBytes is about the size of a session in JSON, without its user agent and attributes.
-	encodedSessionBytes = 512
+	smallPageSessions       = 16
+	smallPageAttributeBytes = 16 << 10
 )
 
 func newLargePageSlots() *fairqueue.Semaphore {
 	return fairqueue.NewSemaphore(fairqueue.Processors()/2, "long lists")
 }
 
-func isLargePage(items []fsm.SessionRecord) bool {
+// scanPage is scan.Page, but waits for a slot first if the page is large. Errors: CodeOverloaded.
+func (s *ListService) scanPage(
+	ctx context.Context, caller *fsm.SessionRecord, r scan.PageRequest,
+) (fsm.SessionPage, error) {
+	probe := r
+	probe.Limit = min(r.Limit, smallPageSessions+1)
+	page := scan.Page(ctx, s.fsm, probe)
+	isWhole := page.Done || probe.Limit == r.Limit || ctx.Err() != nil
+	if isWhole && isSmallPage(page.Items) {
+		return page, nil
+	}
+	if err := s.awaitEncodingSlot(ctx, caller); err != nil {
+		return fsm.SessionPage{}, err
+	}
+	return scan.Page(ctx, s.fsm, r), nil
+}
+
+func isSmallPage(items []fsm.SessionRecord) bool {
 	bytes := 0
 	for i := range items {
-		bytes += encodedSessionBytes + len(items[i].UserAgent)
 		for _, a := range items[i].Attributes {
 			bytes += len(a.Name) + len(a.Value)
 		}
 	}
-	return bytes > smallPageBytes
+	return len(items) <= smallPageSessions && bytes <= smallPageAttributeBytes
 }
 
 // awaitEncodingSlot waits until a large page may be encoded; see contract.TakeEncodingSlot. The users of a service

@@ -70,13 +70,11 @@ func (s *ListService) list(
 		}
 		defer free()
 	}
-	page := scan.Page(ctx, s.fsm, scan.PageRequest{
+	page, err := s.scanPage(ctx, caller.Session(), scan.PageRequest{
 		Filter: f, Newest: p.Newest, FromSeq: after, Limit: limit, WithAnonymous: withAnonymous,
 	})
-	if isLargePage(page.Items) {
-		if err := s.awaitEncodingSlot(ctx, caller.Session()); err != nil {
-			return session.SessionList{}, err
-		}
+	if err != nil {
+		return session.SessionList{}, err
 	}
 	list := session.SessionList{
 		Items: make([]session.Session, len(page.Items)), ResponseMeta: s.core.ResponseMetaForRead(c, caller.ReadPoint()),
