@@ -7,13 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -219,7 +219,7 @@ func TestEvents_StreamsShareHalfOfTheProcessors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFixture(t)
 		var release func()
-		for range (fairqueue.Processors() + 1) / 2 {
+		for range (runtime.GOMAXPROCS(0) + 1) / 2 {
 			release, _ = h.server.EventSlots().Acquire(t.Context(), "streams")
 		}
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/events", nil)

@@ -61,7 +61,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	s := &Server{
 		config: config.withDefaults(), service: service,
 		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies, yield: runtime.Gosched,
-		eventSlots: fairqueue.NewSemaphore(fairqueue.Processors(), "event streams"),
+		eventSlots: fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams"),
 	}
 	s.proxyWarning.started = time.Now()
 	var err error

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"sync"
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
@@ -34,7 +35,7 @@ type subnetTurns struct {
 }
 
 func newSubnetTurns() *subnetTurns {
-	return &subnetTurns{slots: fairqueue.NewSemaphore(requestTurns*fairqueue.Processors(), "requests from this subnet")}
+	return &subnetTurns{slots: fairqueue.NewSemaphore(requestTurns*runtime.GOMAXPROCS(0), "requests from this subnet")}
 }
 
 // countRequest returns the flow of a new request from subnet.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // newProxiedFixture returns a fixture whose requests come through a trusted proxy.
@@ -47,7 +47,7 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 				runnable.Add(1)
 				<-idle
 			})
-			share := int64(8 * fairqueue.Processors())
+			share := int64(8 * runtime.GOMAXPROCS(0))
 			var clients sync.WaitGroup
 			for i := range 3 * share {
 				clients.Go(func() { h.do(r.from(fmt.Sprint("10.0.0.", i%200))) })
@@ -70,7 +70,7 @@ func TestTurns_FloodFromManySubnetsGetsOneShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newProxiedFixture(t, func(*api.Config) {})
 		page := request{method: "GET", target: "/v1/sessions"}
-		share := 8 * fairqueue.Processors()
+		share := 8 * runtime.GOMAXPROCS(0)
 		flood := func(i int) request { return page.from(fmt.Sprintf("10.%d.%d.1", i/256, i%256)) }
 		const office = "172.16.0.1"
 		h.do(request{method: "GET", target: "/v1/session", key: h.user}.from(office))
@@ -121,7 +121,7 @@ func TestTurns_LogNamesTheShedSubnet(t *testing.T) {
 			return cmp.Or(contract.TakeTurn(ctx), error(errThrottled))
 		})
 		var clients sync.WaitGroup
-		for range 32 * fairqueue.Processors() {
+		for range 32 * runtime.GOMAXPROCS(0) {
 			clients.Go(func() { h.do(guessedLogin().from("10.0.7.9")) })
 		}
 		synctest.Wait()

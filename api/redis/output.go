@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"runtime"
+
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
@@ -17,7 +19,7 @@ const (
 // newIOTurns returns the turns for sending replies and messages, for the input of a crowd, and for each further part of
 // a pipeline. One PUBLISH can cause gigabytes of output on thousands of connections.
 func newIOTurns() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(ioTurnsPerProcessor*fairqueue.Processors(), "connections")
+	return fairqueue.NewSemaphore(ioTurnsPerProcessor*runtime.GOMAXPROCS(0), "connections")
 }
 
 // Write implements io.Writer for the RESP encoder.

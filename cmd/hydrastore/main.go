@@ -24,7 +24,6 @@ func run() int {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	go tuneGC(ctx)
-	go tuneScheduler(ctx)
 	program := cli.Program{
 		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Version: version,
 		Commit: commit, Notify: notifySystemd, LimitMemory: setMemoryLimit,

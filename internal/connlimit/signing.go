@@ -2,6 +2,7 @@ package connlimit
 
 import (
 	"net"
+	"runtime"
 	"strconv"
 	"sync"
 	"time"
@@ -28,7 +29,7 @@ type signingQueue struct {
 }
 
 func newSigningQueue() *signingQueue {
-	return &signingQueue{slots: fairqueue.NewSemaphore(fairqueue.Processors()/2, "TLS handshakes")}
+	return &signingQueue{slots: fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "TLS handshakes")}
 }
 
 // countConnection precedes the handshake, so that the first signatures of a burst are already in the burst's tier.

@@ -3,13 +3,13 @@ package connlimit_test
 import (
 	"fmt"
 	"net/netip"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/connlimit"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // tlsPort is a port whose signatures last until the test finishes them. It needs a synctest bubble.
@@ -84,7 +84,7 @@ func TestSigningSlots_ServeSubnetsInTurn(t *testing.T) {
 		for range 20 {
 			p.flood(1)
 		}
-		if got, limit := p.signing.Load(), int64(max(1, fairqueue.Processors()/2)); got > limit {
+		if got, limit := p.signing.Load(), int64(max(1, runtime.GOMAXPROCS(0)/2)); got > limit {
 			t.Errorf("%d connections sign at once, want at most %d", got, limit)
 		}
 		p.connectOften("198.51.100.1")

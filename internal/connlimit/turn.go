@@ -2,6 +2,7 @@ package connlimit
 
 import (
 	"net"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -23,7 +24,7 @@ const (
 )
 
 func newTurns(perProcessor int) *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(perProcessor*fairqueue.Processors(), "connections")
+	return fairqueue.NewSemaphore(perProcessor*runtime.GOMAXPROCS(0), "connections")
 }
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is

@@ -3,12 +3,12 @@ package connlimit_test
 import (
 	"errors"
 	"net"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hydrastore/hydrastore/internal/connlimit"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 func read(c *connlimit.Conn, bytes int) error {
@@ -79,7 +79,7 @@ func TestTurns_AreTakenForShortRequestsOfACrowd(t *testing.T) {
 func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		share := 8 * fairqueue.Processors()
+		share := 8 * runtime.GOMAXPROCS(0)
 		var runnable, handshakes, skipped atomic.Int64
 		busy := make(chan struct{})
 		p := newPort(t, connlimit.Limits{Total: 10 * share, TLS: true, Yield: func() {

@@ -56,7 +56,7 @@ func NewSemaphore(slots int, work string) *Semaphore {
 // NewProcessorSemaphore returns a Semaphore for work that only computes. One flow gets all processors but one, and at
 // least one.
 func NewProcessorSemaphore(work string) *Semaphore {
-	return NewSemaphore(2*max(1, Processors()-1), work)
+	return NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work)
 }
 
 // NewTimeSlicedSemaphore is NewProcessorSemaphore for work that adds load, such as reading requests. While the run

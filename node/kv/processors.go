@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -23,7 +24,7 @@ const (
 // A script or an encoding can decode. To avoid a deadlock, a request therefore acquires in this order: a slot for
 // scripts or expensive commands, a processor, a slot for decoding or reports.
 func newProcessors() *fairqueue.Semaphore {
-	return fairqueue.NewFlowLimit(max(1, fairqueue.Processors()/2), "long computations of this application")
+	return fairqueue.NewFlowLimit(max(1, runtime.GOMAXPROCS(0)/2), "long computations of this application")
 }
 
 // AcquireProcessor implements contract.Keyspace.

@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -15,7 +16,7 @@ const (
 )
 
 func newCheckTurns() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(checkTurns*fairqueue.Processors(), "checks of this user")
+	return fairqueue.NewSemaphore(checkTurns*runtime.GOMAXPROCS(0), "checks of this user")
 }
 
 // awaitTurn precedes the decryption and encoding of a session's attributes, if they are large. One read index can

@@ -2,11 +2,11 @@ package sessions_test
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -38,7 +38,7 @@ func TestLargePages_AreEncodedInTurn(t *testing.T) {
 			return slot
 		}
 		var last *contract.RequestSlot
-		for range (max(1, fairqueue.Processors()/2) + 1) / 2 { // the service gets half of the node's slots
+		for range (max(1, runtime.GOMAXPROCS(0)/2) + 1) / 2 { // the service gets half of the node's slots
 			last = list(100, "")
 		}
 		list(100, session.CodeOverloaded)

@@ -2,11 +2,11 @@ package sessions_test
 
 import (
 	"context"
+	"runtime"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -23,7 +23,7 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 		},
 	})
 	operator := contract.Call{Operator: true}
-	slots := (max(1, fairqueue.Processors()/2) + 1) / 2 // one caller gets half of the node's
+	slots := (max(1, runtime.GOMAXPROCS(0)/2) + 1) / 2 // one caller gets half of the node's
 	results := make(chan error, slots)
 	for range slots {
 		go func() {
