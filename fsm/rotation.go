@@ -113,11 +113,10 @@ func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, pres
 		return contract.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
 	}
 	rec := s.sessions.at(presented.slot)
-	isAdmin := s.effectiveRoles(rec)&roleAdmin != 0 // may have to reauthenticate in order to free memory
-	if isAdmin || len(p.retired) == contract.MaxRetiredKeys {
+	if s.effectiveRoles(rec)&roleAdmin != 0 { // an admin may have to reauthenticate in order to free memory
 		return nil
 	}
-	return s.checkSessionGrowth(rec, retiredKeyBytes)
+	return s.checkSessionGrowth(rec, retiredKeyBytes) // a full history grows, too, if the dropped key has no successor
 }
 
 // checkReauthentication authorizes a reauthentication by the same rules as a login.

@@ -134,6 +134,29 @@ func TestServiceQuota_BoundsGrowthOfExistingSessions(t *testing.T) {
 	}
 }
 
+// A key history shrinks when its grace periods end, and grows again with further rotations.
+func TestServiceQuota_BoundsRegrowthOfKeyHistories(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	var keys []int
+	for range 1000 {
+		s.must(s.loginBy(greedyKey))
+		serviceGrowths["rotations"](s, s.last)
+		keys = append(keys, s.last)
+	}
+	s.clock += rotateGrace
+	for range 3 { // each entry erases the successors of some sessions
+		s.apply()
+	}
+	for s.fits(s.loginBy(greedyKey)) {
+		s.fits(fillAttributes(s.last))
+	}
+	for _, key := range keys {
+		serviceGrowths["rotations"](s, key)
+	}
+	s.wantRoomForOthers()
+}
+
 func TestServiceQuota_IsReleasedWithTheSessions(t *testing.T) {
 	t.Parallel()
 	s := newServices(t)
