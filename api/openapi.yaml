@@ -398,6 +398,7 @@ paths:
         "429": {$ref: "#/components/responses/Throttled"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /v1/device/register:
@@ -476,6 +477,7 @@ paths:
         "429": {$ref: "#/components/responses/Throttled"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /v1/session/delegate:
@@ -2116,8 +2118,8 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
     OutOfMemory:
       description: |
-        `out_of_memory`: the cluster's memory budget is exhausted, and the request was not applied. Deletions and admin
-        logins still work.
+        `out_of_memory`: the cluster's memory budget or the quota of a policy's services is exhausted, and the request
+        was not applied. Deletions and admin logins still work.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

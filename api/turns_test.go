@@ -147,6 +147,21 @@ func TestTurns_FollowTheReadIndexExceptInChecksAndProbes(t *testing.T) {
 	}
 }
 
+func TestTurns_GrowWithTheBody(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	h.service.SetHook(func(context.Context, string, contract.Call) error { return errThrottled })
+	var turns atomic.Int64
+	h.server.SetYield(func() { turns.Add(1) })
+	for want, r := range map[int64]request{1: guessedLogin(), 9: largeLogin()} {
+		turns.Store(0)
+		h.do(r)
+		if turns.Load() != want {
+			t.Errorf("a body of %d bytes took %d turns, want %d", len(r.body), turns.Load(), want)
+		}
+	}
+}
+
 // withWaitingRequests runs test against a server with a small budget, in which no request completes.
 func withWaitingRequests(t *testing.T, test func(send func(request) (isServed bool))) {
 	t.Helper()

@@ -42,7 +42,7 @@ const (
 	// CodeSessionLimit: a policy's or the cluster's session limit is reached, and its rule is to reject. Field names the
 	// limit.
 	CodeSessionLimit Code = "session_limit"
-	// CodeOutOfMemory: the write would exceed the cluster's memory budget; it was not applied.
+	// CodeOutOfMemory: the write would exceed the cluster's memory budget or a service's quota; it was not applied.
 	CodeOutOfMemory Code = "out_of_memory"
 	// CodeOverloaded: a queue is full, or ended sessions must be removed before a login; the request was not applied.
 	CodeOverloaded Code = "overloaded"

@@ -52,7 +52,7 @@ func (s *CheckService) check(ctx context.Context, c contract.Call, touch bool) (
 			return session.CheckResult{}, err
 		}
 	}
-	if err := s.awaitTurn(ctx, t.Session()); err != nil {
+	if err := s.awaitTurns(ctx, t); err != nil {
 		return session.CheckResult{}, err
 	}
 	if !touch || !t.Caller().CountsAsUse() {

@@ -6,32 +6,50 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/node/internal/access"
 )
 
 const (
 	// cheapCheckBytes is the size of attributes up to which a check takes no turn.
 	cheapCheckBytes = 1 << 10
-	// checkTurns is the number of turns of each processor, of which one user gets half.
+	// decryptionBytes take as long to encode as deriving the key of one sealed attribute takes.
+	decryptionBytes = 256
+	// checkTurns is the number of turns of each processor, of which one caller gets half.
 	checkTurns = 16
 )
 
 func newCheckTurns() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(checkTurns*runtime.GOMAXPROCS(0), "checks of this user")
+	return fairqueue.NewSemaphore(checkTurns*runtime.GOMAXPROCS(0), "checks of this caller")
 }
 
-// awaitTurn precedes the decryption and encoding of a session's attributes, if they are large. One read index can
+// awaitTurns precedes the decryption and encoding of a session's attributes, if they are large. One read index can
 // release thousands of checks at once. Errors: CodeOverloaded.
-func (s *CheckService) awaitTurn(ctx context.Context, r *fsm.SessionRecord) error {
+func (s *CheckService) awaitTurns(ctx context.Context, t *access.Target) error {
 	size := 0
-	for _, a := range r.Attributes {
+	for _, a := range t.Session().Attributes {
 		size += len(a.Name) + len(a.Value)
+		if _, _, isSealed := fsm.SplitSealedValue(a.Value); isSealed && t.MayReadSealed() {
+			size += decryptionBytes
+		}
 	}
 	if size <= cheapCheckBytes {
 		return nil
 	}
-	err := s.turns.TakeTurn(ctx, r.User, s.yield)
+	caller := t.Caller().Session()
+	err := fairqueue.TakeTurnsFor(size, func() error {
+		return s.turns.TakeTurnAsMember(ctx, flowOf(caller), t.Session().User, s.yield)
+	})
 	if err != nil {
-		s.core.CountShed(fsm.KeyOwner{Name: r.User})
+		s.core.CountShed(fsm.KeyOwner{Name: caller.User})
 	}
 	return err
+}
+
+// flowOf returns the flow of a caller's expensive reads. A service can log in any number of users, so those of one
+// policy's services share a flow.
+func flowOf(caller *fsm.SessionRecord) string {
+	if caller.Confined {
+		return "policy " + caller.Policy
+	}
+	return "user " + caller.User
 }

@@ -2,23 +2,27 @@ package sessions_test
 
 import (
 	"encoding/json"
+	"runtime"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestCheck_TakesTurnOnlyForLargeAttributes(t *testing.T) {
+func TestCheck_TakesTurnsBySizeOfAttributes(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{})
 	shop := contract.Call{Key: s.AddUser(t, "shop", "a password of the shop", session.RoleService)}
 	s.AddUser(t, "ada", "a password of a user")
 	var turns int
 	s.SetYield(func() { turns++ })
-	for size, want := range map[int]int{100: 0, 2000: 1} {
+	for size, want := range map[int]int{100: 0, 2000: 1, 4000: 2} {
 		value := json.RawMessage(strconv.Quote(strings.Repeat("x", size)))
 		login := session.Login{User: "ada", Password: "a password of a user", Attributes: session.Attributes{"a": value}}
 		issued, err := s.Login(t.Context(), shop, login)
@@ -30,4 +34,56 @@ func TestCheck_TakesTurnOnlyForLargeAttributes(t *testing.T) {
 			t.Errorf("%d bytes: got %d turns and %v, want %d", size, turns, err, want)
 		}
 	}
+}
+
+func TestCheck_TakesTurnsForSealedAttributes(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{Passphrase: "a passphrase for sealing"})
+	shop := contract.Call{Key: s.AddUser(t, "shop", "a password of the shop", session.RoleService)}
+	login := session.Login{User: "ada", Trusted: true, Sealed: session.Attributes{}}
+	for i := range 8 {
+		login.Sealed["a"+strconv.Itoa(i)] = json.RawMessage("1")
+	}
+	issued, err := s.Login(t.Context(), shop, login)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var turns int
+	s.SetYield(func() { turns++ })
+	shop.Subject = &session.PresentedKey{Key: issued.Key}
+	if _, err := s.Check(t.Context(), shop); err != nil || turns != 2 {
+		t.Errorf("got %d turns and %v, want 2", turns, err)
+	}
+}
+
+// The node is so busy that no turn ends.
+func TestCheck_UsersOfOneServiceShareTheirTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		shop := contract.Call{Key: s.AddUser(t, "shop", "a password of the shop", session.RoleService)}
+		share := 8 * runtime.GOMAXPROCS(0)
+		var runnable atomic.Int64
+		idle := make(chan struct{})
+		s.SetYield(func() {
+			runnable.Add(1)
+			<-idle
+		})
+		var checks sync.WaitGroup
+		large := session.Attributes{"a": json.RawMessage(strconv.Quote(strings.Repeat("x", 2000)))}
+		for i := range 2 * share {
+			login := session.Login{User: "u" + strconv.Itoa(i), Trusted: true, Attributes: large}
+			issued, err := s.Login(t.Context(), shop, login)
+			if err != nil {
+				t.Fatal(err)
+			}
+			checks.Go(func() { _, _ = s.Check(t.Context(), contract.Call{Key: issued.Key}) })
+		}
+		synctest.Wait()
+		if got := runnable.Load(); got != int64(share) {
+			t.Errorf("%d checks are runnable, want %d", got, share)
+		}
+		close(idle)
+		checks.Wait()
+	})
 }

@@ -51,15 +51,11 @@ func isSmallPage(items []fsm.SessionRecord) bool {
 	return len(items) <= smallPageSessions && bytes <= smallPageAttributeBytes
 }
 
-// awaitEncodingSlot waits until a large page may be encoded; see contract.TakeEncodingSlot. The users of a service
-// share one flow. Errors: CodeOverloaded.
+// awaitEncodingSlot waits until a large page may be encoded; see contract.TakeEncodingSlot.
+// Errors: CodeOverloaded.
 func (s *ListService) awaitEncodingSlot(ctx context.Context, caller *fsm.SessionRecord) error {
-	flow := "user " + caller.User
-	if caller.Confined {
-		flow = "policy " + caller.Policy
-	}
 	err := contract.TakeEncodingSlot(ctx, func() (release func(), err error) {
-		return s.largePages.AcquireAsMember(ctx, flow, caller.User)
+		return s.largePages.AcquireAsMember(ctx, flowOf(caller), caller.User)
 	})
 	if err != nil {
 		s.core.CountShed(fsm.KeyOwner{Name: caller.User})

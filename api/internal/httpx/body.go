@@ -49,7 +49,7 @@ func UnsupportedMediaType(field, message string) error {
 	return &StatusError{http.StatusUnsupportedMediaType, session.Invalid(field, "%s", message)}
 }
 
-// ReadBody reads the body into the buffer, up to the limit. It then waits for a turn, see contract.TakeTurn.
+// ReadBody reads the body into the buffer, up to the limit. It then waits for its turns; see fairqueue.TakeTurnsFor.
 func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 	if r.ContentLength > limit {
 		return errBodyTooLarge(limit)
@@ -83,7 +83,7 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 			return errBodyMemoryExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
-			return held.awaitProcessing(r.Context())
+			return held.awaitProcessing(r.Context(), len(b))
 		case err != nil:
 			return errUnreadableBody()
 		}

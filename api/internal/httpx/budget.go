@@ -102,11 +102,11 @@ func (res *BodyMemoryReservation) setShareLocked(bytes int64) {
 
 // awaitProcessing waits until a complete request may be processed. It can be evicted meanwhile, or a flood's queue
 // would hold the budget.
-func (res *BodyMemoryReservation) awaitProcessing(ctx context.Context) error {
+func (res *BodyMemoryReservation) awaitProcessing(ctx context.Context, bodyBytes int) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	res.beginWait(cancel)
-	err := contract.TakeTurn(ctx)
+	err := fairqueue.TakeTurnsFor(bodyBytes, func() error { return contract.TakeTurn(ctx) })
 	if !res.endWait() {
 		return errBodyMemoryExhausted()
 	}
