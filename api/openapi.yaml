@@ -419,6 +419,7 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /v1/device/refresh:

@@ -121,6 +121,9 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	case s.sessions.isKeyTaken(successor):
 		return reject.ConcurrentChange("successor_hash")
 	}
+	if err := s.checkSessionGrowth(s.sessions.at(slot), len(c.Secret)+len(c.PublicKey)+retiredKeyBytes); err != nil {
+		return err
+	}
 	s.setSessionActor(slot, c.Address)
 	s.removeDelegatedSessions(slot) // a cookie thief may have created delegated sessions, which work without the device
 	s.sessions.cancelDeviceBindingDeadline(slot)
@@ -165,6 +168,9 @@ func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) *sessio
 		return reject.ConcurrentChange("key_hash")
 	case s.sessions.isKeyTaken(successor):
 		return reject.ConcurrentChange("successor_hash")
+	}
+	if s.checkSessionGrowth(s.sessions.at(slot), retiredKeyBytes) != nil { // a rejection would end the session
+		s.sessions.dropKeyHistoryBeforeLast(slot)
 	}
 	s.setSessionActor(slot, c.Address)
 	rec := s.sessions.mutable(slot)

@@ -126,6 +126,17 @@ func (ss *sessionTable) dropKeysInGracePeriod(slot sessionSlot) {
 	ss.setKeyHistory(slot, &p)
 }
 
+// dropKeyHistoryBeforeLast removes all rotated keys but the latest. They become unknown.
+func (ss *sessionTable) dropKeyHistoryBeforeLast(slot sessionSlot) {
+	p := ss.keyHistoryOf(slot)
+	last := max(0, len(p.retired)-1)
+	for _, k := range p.retired[:last] {
+		ss.byRetired.Remove(ss.env.Hasher.HashRandomBytes(k.hash[:]), slot)
+	}
+	p.retired = p.retired[last:]
+	ss.setKeyHistory(slot, &p)
+}
+
 func (ss *sessionTable) scheduleGraceExpiry(slot sessionSlot, p *keyHistory) {
 	if ms := p.earliestGraceEnd(); ms != 0 {
 		ss.graces.ReplaceOrInsert(sessionDueTime{ms: ms, seq: ss.at(slot).seq, slot: slot})

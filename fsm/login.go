@@ -116,8 +116,8 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	if err := s.checkLoginGrowth(c, &l); err != nil && !l.isByAdmin() {
 		return err
 	}
-	chargeKiB := sessionChargeKiB(len(l.attributes) + len(c.UserAgent) + len(c.External.GetProvider().GetTokens()))
-	victims, err := s.planQuotaEviction(userGrowth{user: l.user, permanent: l.flags&sessionPermanent != 0, kib: chargeKiB})
+	kib := sessionChargeKiB(len(l.attributes) + len(c.UserAgent) + len(c.External.GetProvider().GetTokens()))
+	victims, err := s.planQuotaEviction(userGrowth{user: l.user, permanent: l.flags&sessionPermanent != 0, kib: kib})
 	if err != nil && !l.isByAdmin() {
 		return err
 	}
@@ -240,7 +240,8 @@ func errProviderIdentityForbidden() *session.Error {
 
 // checkLoginGrowth returns an error if the memory that a login adds is not available.
 func (s *state) checkLoginGrowth(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
-	bytes := budget.SessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT() + s.pinGrowthBytes(c, l)
+	bytes := budget.SessionRecordBytes + len(l.attributes) + len(c.UserAgent) + c.External.SizeVT()
+	bytes += s.pinGrowthBytes(c, l)
 	if l.user == 0 {
 		bytes += budget.UserRecordBytes + int(mem.BlobSize(len(c.User)))
 	}

@@ -264,6 +264,35 @@ func TestMemoryBudget_RotationsLeaveQuotasOfApplications(t *testing.T) {
 	a.must(rotate(rotationRequest(admin, successors+admin)))
 }
 
+func TestMemoryBudget_DevicesRenewKeysWithoutGrowing(t *testing.T) {
+	t.Parallel()
+	const bound, unbound = 100_000, 200_000
+	a := newShop(t, fsm.Options{})
+	a.must(reportMemory(smallNodeBytes, ""))
+	a.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_OFFER))
+	a.must(create(inPolicy(bound, "ann")))
+	a.must(create(inPolicy(unbound, "bob")))
+	a.must(bind(bindDevice(bound, bound+1)))
+	a.must(byDevice(bound, bound+1, bound+2))
+	fillWithUsers(a.log)
+	for n := 1; codeOf(a.do(rotate(rotationRequest(n, unbound+n)))) == ""; n++ { // takes the last bytes
+	}
+	full := a.m.MemoryBytes()
+	a.wantCode(bind(bindDevice(unbound, unbound-1)), session.CodeOutOfMemory)
+	last := bound + 2
+	for ; last < bound+contract.MaxRetiredKeys; last++ {
+		a.must(byDevice(bound, last, last+1))
+	}
+	if got := a.m.MemoryBytes(); got > full {
+		t.Errorf("renewals have added %d bytes", got-full)
+	}
+	for key, want := range map[int]bool{last: true, last - 1: true, bound: false} {
+		if got := a.opens(key); got != want {
+			t.Errorf("key %d opens the session: %v, want %v", key, got, want)
+		}
+	}
+}
+
 func TestMemoryBudget_ApplicationPaysForNamesOfItsUsers(t *testing.T) {
 	t.Parallel()
 	for realm, prefix := range map[string]string{"": "shop/", session.ClusterRealm: ""} {

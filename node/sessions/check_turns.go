@@ -12,7 +12,7 @@ import (
 const (
 	// cheapCheckBytes is the size of attributes up to which a check takes no turn.
 	cheapCheckBytes = 1 << 10
-	// decryptionBytes take as long to encode as deriving the key of one sealed attribute takes.
+	// decryptionBytes is added to the size of a sealed attribute, whose key must be derived first.
 	decryptionBytes = 256
 	// checkTurns is the number of turns of each processor, of which one caller gets half.
 	checkTurns = 16

@@ -38,6 +38,9 @@ func (s *ListService) scanPage(
 	if err := s.awaitEncodingSlot(ctx, caller); err != nil {
 		return fsm.SessionPage{}, err
 	}
+	if isWhole {
+		return page, nil
+	}
 	return scan.Page(ctx, s.fsm, r), nil
 }
 
@@ -51,8 +54,7 @@ func isSmallPage(items []fsm.SessionRecord) bool {
 	return len(items) <= smallPageSessions && bytes <= smallPageAttributeBytes
 }
 
-// awaitEncodingSlot waits until a large page may be encoded; see contract.TakeEncodingSlot.
-// Errors: CodeOverloaded.
+// awaitEncodingSlot waits until a large page may be encoded; see contract.TakeEncodingSlot. Errors: CodeOverloaded.
 func (s *ListService) awaitEncodingSlot(ctx context.Context, caller *fsm.SessionRecord) error {
 	err := contract.TakeEncodingSlot(ctx, func() (release func(), err error) {
 		return s.largePages.AcquireAsMember(ctx, flowOf(caller), caller.User)
