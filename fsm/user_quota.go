@@ -21,7 +21,7 @@ const (
 	permittedSessionKiB = 2
 )
 
-// sessionChargeKiB returns the charge for a session whose user agent, attributes and tokens have the given size together.
+// sessionChargeKiB returns the charge for a session with that many bytes of user agent, attributes and tokens.
 func sessionChargeKiB(bytes int) int64 { return int64(sessionBaseBytes+bytes+1023) >> 10 }
 
 // chargeKiB returns how much of its user's quota a session takes.
