@@ -42,7 +42,9 @@ func startBystanders(ctx context.Context, l *testbed, p *target, rate int) (*bys
 	}
 	_, err = b.exchange(config)
 	if err == nil && p.sessionCount != nil { // keys that match no profile would be stored, too, but as plain keys
-		err = await(ctx, p.servers, func(ctx context.Context) error { return p.requireSessions(ctx, 2*bystanderSessions) })
+		err = await(ctx, p.servers, func(ctx context.Context) error {
+			return p.requireSessions(ctx, 2*bystanderSessions)
+		})
 	}
 	if err != nil {
 		b.stop()

@@ -122,7 +122,8 @@ func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failur
 func (b *bystanders) logInAndOutFor(ctx context.Context, d time.Duration) (failures []error) {
 	for i, end := 0, time.Now().Add(d); time.Now().Before(end) && sleep(ctx, loginInterval) == nil; i++ {
 		node := b.logins[i%len(b.logins)].(load.NodeStore)
-		issued, err := node.With(session.Key{}).Login(ctx, session.Login{User: bystanderUser, Password: bystanderPassword})
+		login := session.Login{User: bystanderUser, Password: bystanderPassword}
+		issued, err := node.With(session.Key{}).Login(ctx, login)
 		if err == nil {
 			err = node.Logout(ctx, issued.Key)
 		}
