@@ -646,7 +646,8 @@ paths:
       description: |
         For services and admins that receive the provider's logout notification. With `sid`, revokes the sessions that
         were created with it; otherwise all sessions of the `subject`. The provider can also notify Hydrastore directly
-        at `POST /backchannel-logout`.
+        at `POST /backchannel-logout`. A service reaches only the sessions that services have created under its
+        policies.
       requestBody:
         required: true
         content:

@@ -52,7 +52,8 @@ func (c *Client) Delegate(
 }
 
 // RevokeIdentity revokes the sessions of a user whom an identity provider has logged out: those with its SID or,
-// without one, all with its Subject. It requires the service or admin role.
+// without one, all with its Subject. It requires the service or admin role. A service reaches only the sessions that
+// services have created under its policies.
 func (c *Client) RevokeIdentity(
 	ctx context.Context, i session.ProviderIdentity, options ...Option,
 ) (session.RevokeResult, error) {

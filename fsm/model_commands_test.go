@@ -269,10 +269,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			return
 		}
 		if c.Trusted && by != nil && !slices.Contains(by.effectiveRoles(), admin) {
-			serviceList = by.user.policies
-			if len(serviceList) == 0 {
-				serviceList = []string{session.DefaultPolicyName}
-			}
+			serviceList = by.user.servicePolicies()
 		}
 	}
 	u := m.users[c.User]
@@ -854,6 +851,14 @@ func (u *modelUser) allowedPolicies() []string {
 		return u.policies
 	}
 	return []string{"default", "netx", "faircom", "flowtraq", "tokenizer", "livejournal-short", "livejournal-long"}
+}
+
+// servicePolicies returns the policies under which a service acts for users.
+func (u *modelUser) servicePolicies() []string {
+	if len(u.policies) > 0 {
+		return u.policies
+	}
+	return []string{session.DefaultPolicyName}
 }
 
 func (m *model) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {

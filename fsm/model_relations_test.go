@@ -116,7 +116,8 @@ func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 		}
 		return s.subject != "" && s.subject == string(c.SubjectHash)
 	}) {
-		if s.isProtectedFrom(by) {
+		byService := by != nil && !slices.Contains(by.effectiveRoles(), admin)
+		if s.isProtectedFrom(by) || byService && !slices.Contains(by.user.servicePolicies(), s.policy.name) {
 			continue
 		}
 		if !m.alive(s) {

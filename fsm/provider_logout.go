@@ -48,8 +48,8 @@ func (s *state) revokeIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 	if sid != (contract.ProviderIdentityHash{}) {
 		hash = sid
 	}
-	if user := s.users.bySubject[subject]; by.isAdmin() || !s.isPrivilegedUser(user) {
-		s.suspendSiteKeys(user) // also if the user has no session
+	if by.isAdmin() {
+		s.suspendSiteKeys(s.users.bySubject[subject]) // also if the user has no session
 	}
 	count, more := s.revokeByProviderIdentity(by, hash)
 	for _, name := range c.RealmUsers {
@@ -80,7 +80,7 @@ func (s *state) revokeByProviderIdentity(by caller, hash contract.ProviderIdenti
 	if hash == (contract.ProviderIdentityHash{}) {
 		return 0, false
 	}
-	mayRevoke := func(slot sessionSlot) bool { return s.checkMayActOnSession(by, slot) == nil }
+	mayRevoke := func(slot sessionSlot) bool { return s.mayRevokeByIdentity(by, slot) }
 	first := s.sessions.n
 	for first-s.sessions.n < MaxIdentityRevocations {
 		slot := s.sessions.findByProviderIdentity(hash, mayRevoke)
@@ -99,6 +99,16 @@ func (s *state) revokeByProviderIdentity(by caller, hash contract.ProviderIdenti
 		count += uint64(before - s.sessions.n)
 	}
 	return count, s.sessions.findByProviderIdentity(hash, mayRevoke) != 0
+}
+
+// mayRevokeByIdentity reports whether a logout that the caller forwards ends a session. A service can name any subject
+// without proof, so it reaches only sessions that it could have created.
+func (s *state) mayRevokeByIdentity(by caller, slot sessionSlot) bool {
+	if by.isAdmin() {
+		return true
+	}
+	r := s.sessions.at(slot)
+	return !r.isFromProvider() && s.mayActUnderPolicy(by, r.policy) && s.checkMayActOnSession(by, slot) == nil
 }
 
 // providerIdentityIndexEntry indexes a session by provider identity. A session has one entry for its subject and one

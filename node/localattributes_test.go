@@ -326,6 +326,35 @@ func TestLocalAttributes_PolicyChangeAppliesAtOnce(t *testing.T) {
 	}
 }
 
+func TestLocalAttributes_ServiceLeavesRoomForOtherPolicies(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Limits.LocalAttributeBytes = 256 << 10 })
+	service := c.service(0)
+	attributes := session.Attributes{"a": []byte(`"` + strings.Repeat("x", 3000) + `"`)}
+	logins := 0
+	login := func(policy string) error {
+		logins++
+		_, err := c.nodes[0].Login(t.Context(), service,
+			session.Login{User: fmt.Sprint("user", logins), Trusted: true, Policy: policy, Attributes: attributes})
+		return err
+	}
+	for _, policy := range []string{"desk", "shop"} {
+		c.policy(0, policy, session.PolicyChange{Attributes: ptr(session.AttributesLocal)})
+	}
+	var err error
+	for err == nil {
+		err = login("desk")
+	}
+	if session.CodeOf(err) != session.CodeOverloaded || !strings.Contains(err.Error(), "policy desk") {
+		t.Errorf("got %v, want an error that names the policy", err)
+	}
+	for range 10 {
+		if err := login("shop"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestLocalAttributes_BoundedAndNeverSealed(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(_ int, config *node.Config) {

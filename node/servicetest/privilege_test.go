@@ -85,26 +85,39 @@ func TestHelpDesk_CannotLiftLimitOnGuesses(t *testing.T) {
 	f.want("after the interval", unlock(helpDesk, byName), nil)
 }
 
-func TestService_RevokesNoPrivilegedSessionByIdentity(t *testing.T) {
+func TestService_RevokesByIdentityOnlyWhatItCouldHaveCreated(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{})
 	f, ctx := newFactorFixture(t, s), t.Context()
 	service := contract.Call{Key: s.AddUser(t, "mail", factorPassword, session.RoleService)}
 	identity := session.ProviderIdentity{Issuer: "https://id.example.com", Subject: "1"}
-	grant := session.ProviderGrant{Roles: []session.Role{session.RoleAdmin}, ValidFor: time.Hour}
-	admin := f.callOf(s.Login(ctx, f.from, session.Login{
-		User: "corp.ada", Identity: &identity,
-		Provider: &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: time.Hour},
-	}))
+	policy := session.PolicyChange{IdleTimeout: new(time.Hour)}
+	if _, err := s.PutPolicy(ctx, byOperator, "shop", policy); err != nil {
+		t.Fatal(err)
+	}
+	outOfReach := map[string]contract.Call{
+		"provider's user": f.callOf(s.Login(ctx, f.from, session.Login{
+			User: "corp.ada", Identity: &identity,
+			Provider: &session.ProviderLogin{
+				ProviderGrant: session.ProviderGrant{ValidFor: time.Hour}, RevalidateIn: time.Hour,
+			},
+		})),
+		"other policy": f.callOf(s.Login(ctx, byOperator,
+			session.Login{User: "ada", Trusted: true, Policy: "shop", Identity: &identity})),
+	}
 	ofService := f.callOf(s.Login(ctx, service, session.Login{User: "ada", Trusted: true, Identity: &identity}))
 
-	_, err := s.RevokeIdentity(ctx, service, contract.ProviderLogout{ProviderIdentity: identity})
-	if err != nil || !s.HasSession(admin.Key) || s.HasSession(ofService.Key) {
-		t.Errorf("got %v, want the service to revoke only its own session", err)
+	logout := contract.ProviderLogout{ProviderIdentity: identity}
+	if r, err := s.RevokeIdentity(ctx, service, logout); err != nil || r.Count != 1 || s.HasSession(ofService.Key) {
+		t.Errorf("got %d, %v, want the service to revoke only its own session", r.Count, err)
 	}
-	_, err = s.RevokeIdentity(ctx, byOperator, contract.ProviderLogout{ProviderIdentity: identity})
-	if err != nil || s.HasSession(admin.Key) {
-		t.Errorf("got %v, want the operator to revoke the admin's session", err)
+	for name, call := range outOfReach {
+		if !s.HasSession(call.Key) {
+			t.Errorf("%s: the service has revoked the session", name)
+		}
+	}
+	if r, err := s.RevokeIdentity(ctx, byOperator, logout); err != nil || r.Count != len(outOfReach) {
+		t.Errorf("got %d, %v, want the operator to revoke the other sessions", r.Count, err)
 	}
 }
 

@@ -113,7 +113,7 @@ func (s *AttributeService) patchLocal(
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	if err := s.local.patch(r.ID, r.User, p); err != nil {
+	if err := s.local.patch(r.ID, newLocalOwner(r.User, r.Policy, r.Confined), p); err != nil {
 		return session.CheckResult{}, err
 	}
 	// The session may have been removed concurrently, before the patch was stored.

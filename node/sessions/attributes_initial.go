@@ -79,7 +79,7 @@ func (s *LoginService) storeInitialAttributes(
 		delete(all, contract.CredentialsAttribute)
 	}
 	maps.Copy(all, initial.plain)
-	return s.local.patch(id, create.User, session.AttributePatch(all))
+	return s.local.patch(id, newLocalOwner(create.User, params.Policy, create.Trusted), session.AttributePatch(all))
 }
 
 func withCredentials(a session.Attributes, value json.RawMessage) session.Attributes {

@@ -19,14 +19,36 @@ type localAttributes struct {
 	count     atomic.Int64 // number of sessions; lets drop skip the lock when there are none
 	mu        sync.Mutex
 	used      int
-	byUser    map[string]int // the parts of used; "" = anonymous sessions
+	byUser    map[string]int     // parts of used
+	byGroup   map[localGroup]int // parts of used
 	bySession map[session.ID]localEntry
 }
 
 // localEntry is one session's part of localAttributes.
 type localEntry struct {
-	user       string
+	owner      localOwner
 	attributes session.Attributes // immutable
+}
+
+// localOwner names the shares that a session's attributes count towards.
+type localOwner struct {
+	user  string // "" = anonymous
+	group localGroup
+}
+
+// localGroup is the sessions that the services of a policy have created. Services can name any user, so the users'
+// shares do not bound them. Anybody can make a service create anonymous sessions, so these are a group of their own.
+// The zero value is the sessions that users have created.
+type localGroup struct {
+	policy    string
+	anonymous bool
+}
+
+func newLocalOwner(user, policy string, isFromService bool) localOwner {
+	if user != "" && !isFromService {
+		return localOwner{user: user}
+	}
+	return localOwner{user: user, group: localGroup{policy: policy, anonymous: user == ""}}
 }
 
 // get returns a session's attributes; never nil.
@@ -43,9 +65,9 @@ func (l *localAttributes) getLocked(id session.ID) session.Attributes {
 	return session.Attributes{}
 }
 
-// patch merges a canonical patch into the attributes of a user's session. After CodeTooLarge or CodeOverloaded nothing
+// patch merges a canonical patch into the attributes of a session. After CodeTooLarge or CodeOverloaded nothing
 // has changed.
-func (l *localAttributes) patch(id session.ID, user string, patch session.AttributePatch) error {
+func (l *localAttributes) patch(id session.ID, owner localOwner, patch session.AttributePatch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.getLocked(id)
@@ -56,21 +78,20 @@ func (l *localAttributes) patch(id session.ID, user string, patch session.Attrib
 		return err
 	}
 	if growth := localMemoryBytes(after) - localMemoryBytes(before); growth > 0 {
-		if err := l.checkRoomLocked(user, growth); err != nil {
+		if err := l.checkRoomLocked(owner, growth); err != nil {
 			return err
 		}
 	}
 	l.removeLocked(id)
 	if len(after) > 0 {
-		l.bySession[id] = localEntry{user: user, attributes: after}
-		l.used += localMemoryBytes(after)
-		l.byUser[user] += localMemoryBytes(after)
+		l.bySession[id] = localEntry{owner: owner, attributes: after}
+		l.chargeLocked(owner, localMemoryBytes(after))
 	}
 	l.count.Store(int64(len(l.bySession)))
 	return nil
 }
 
-func (l *localAttributes) checkRoomLocked(user string, growth int) error {
+func (l *localAttributes) checkRoomLocked(owner localOwner, growth int) error {
 	if l.used+growth > l.maxBytes {
 		return session.Errorf(
 			session.CodeOverloaded,
@@ -79,31 +100,51 @@ func (l *localAttributes) checkRoomLocked(user string, growth int) error {
 			l.maxBytes,
 		)
 	}
-	if share := l.shareOf(user); l.byUser[user]+growth > share {
-		return session.Errorf(session.CodeOverloaded,
-			"this user's share of the node's memory for local attributes is used up (%d bytes); nothing was changed. "+
-				"Memory is freed as sessions end", share)
+	if share := l.userShare(); owner.user != "" && l.byUser[owner.user]+growth > share {
+		return errLocalShareUsedUp("this user", share)
+	}
+	held := l.byGroup[owner.group]
+	if share := l.groupShare(l.used - held); owner.group != (localGroup{}) && held+growth > share {
+		return errLocalShareUsedUp("the services of the policy "+owner.group.policy, share)
 	}
 	return nil
 }
 
-// shareOf returns how many bytes the sessions of a user may hold: a 32nd of the limit, but enough for one full session.
-// Anonymous sessions together get three quarters, because anybody can make an application create them.
-func (l *localAttributes) shareOf(user string) int {
-	fullSession := l.maxSessionBytes + (1+session.MaxAttributes)*localOverheadBytes
-	if user == "" {
-		return max(fullSession, l.maxBytes/4*3)
-	}
-	return max(fullSession, l.maxBytes/32)
+func errLocalShareUsedUp(holder string, shareBytes int) error {
+	return session.Errorf(session.CodeOverloaded,
+		"this node's memory for local attributes has %d bytes for %s, which are used up; nothing was changed. "+
+			"Memory is freed as sessions end", shareBytes, holder)
+}
+
+// userShare returns how many bytes the sessions of a user may hold: a 32nd of the limit.
+func (l *localAttributes) userShare() int { return max(l.fullSessionBytes(), l.maxBytes/32) }
+
+// groupShare returns how many bytes a localGroup may hold: three quarters of what the others leave.
+func (l *localAttributes) groupShare(othersBytes int) int {
+	return max(l.fullSessionBytes(), (l.maxBytes-othersBytes)/4*3)
+}
+
+// fullSessionBytes is the smallest share.
+func (l *localAttributes) fullSessionBytes() int {
+	return l.maxSessionBytes + (1+session.MaxAttributes)*localOverheadBytes
 }
 
 func (l *localAttributes) removeLocked(id session.ID) {
 	entry := l.bySession[id]
 	delete(l.bySession, id)
-	l.used -= localMemoryBytes(entry.attributes)
-	l.byUser[entry.user] -= localMemoryBytes(entry.attributes)
-	if l.byUser[entry.user] == 0 {
-		delete(l.byUser, entry.user)
+	l.chargeLocked(entry.owner, -localMemoryBytes(entry.attributes))
+}
+
+// chargeLocked adds bytes, which may be negative, to the memory in use and to the owner's parts of it.
+func (l *localAttributes) chargeLocked(owner localOwner, bytes int) {
+	l.used += bytes
+	l.byUser[owner.user] += bytes
+	if l.byUser[owner.user] == 0 {
+		delete(l.byUser, owner.user)
+	}
+	l.byGroup[owner.group] += bytes
+	if l.byGroup[owner.group] == 0 {
+		delete(l.byGroup, owner.group)
 	}
 }
 
@@ -153,7 +194,8 @@ const localOverheadBytes = 128
 
 func newLocalAttributes(limit, maxSessionBytes int) *localAttributes {
 	return &localAttributes{
-		maxBytes: limit, maxSessionBytes: maxSessionBytes, byUser: map[string]int{}, bySession: map[session.ID]localEntry{},
+		maxBytes: limit, maxSessionBytes: maxSessionBytes,
+		byUser: map[string]int{}, byGroup: map[localGroup]int{}, bySession: map[session.ID]localEntry{},
 	}
 }
 

@@ -15,7 +15,8 @@ func TestLocalAttributes_UserGetsOnlyItsShare(t *testing.T) {
 	fill := func(user string) (bytes int) {
 		for ; ; bytes += sessionBytes {
 			sessions++
-			if l.patch(session.ID{byte(sessions), byte(sessions >> 8)}, user, patch) != nil {
+			id := session.ID{byte(sessions), byte(sessions >> 8)}
+			if l.patch(id, newLocalOwner(user, "desk", false), patch) != nil {
 				return bytes
 			}
 		}
@@ -23,7 +24,7 @@ func TestLocalAttributes_UserGetsOnlyItsShare(t *testing.T) {
 	for _, c := range []struct {
 		user string
 		want int
-	}{{"mallory", 1 << 20}, {"", 24 << 20}, {"ada", 1 << 20}} {
+	}{{"mallory", 1 << 20}, {"", 31 << 20 / 4 * 3}, {"ada", 1 << 20}} {
 		if got := fill(c.user); got != c.want {
 			t.Errorf("user %q stored %d bytes, want %d", c.user, got, c.want)
 		}
