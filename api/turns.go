@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"runtime"
 	"sync"
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
@@ -18,9 +17,8 @@ import (
 // takes a turn whenever it becomes runnable: once it is complete, and after each read index. Routes need no code for
 // that.
 
-// requestTurns is the number of turns of each processor, of which one subnet gets half. Requests of 5 ms then keep
-// other goroutines waiting for 40 ms.
-const requestTurns = 16
+// requestsPerSlice suits requests of up to a millisecond; see fairqueue.NewTurns.
+const requestsPerSlice = 16
 
 // busySubnetsFlow is the flow of all subnets that have recently sent many requests, but no valid key. A flood from
 // hundreds of subnets thus gets one share, and other clients do not wait for a turn of each.
@@ -28,14 +26,14 @@ const busySubnetsFlow = "busy subnets"
 
 // subnetTurns shares a listener's turns between subnets. Its methods are safe for concurrent use.
 type subnetTurns struct {
-	slots *fairqueue.Semaphore
+	slots *fairqueue.Turns
 
 	mu                        sync.Mutex
 	requests, authentications fairqueue.RecentAttempts
 }
 
 func newSubnetTurns() *subnetTurns {
-	return &subnetTurns{slots: fairqueue.NewSemaphore(requestTurns*runtime.GOMAXPROCS(0), "requests from this subnet")}
+	return &subnetTurns{slots: fairqueue.NewTurns(requestsPerSlice, "requests from this subnet")}
 }
 
 // countRequest returns the flow of a new request from subnet.
@@ -71,7 +69,7 @@ func (rt *router) withTurns(ctx context.Context, r *http.Request) context.Contex
 	subnet := rt.subnetOf(r)
 	flow, member := rt.turns.countRequest(subnet), subnet.String()
 	return contract.WithTurns(ctx, func(ctx context.Context) error {
-		err := rt.turns.slots.TakeTurnAsMember(ctx, flow, member, rt.server.yield)
+		err := rt.turns.slots.TakeAsMember(ctx, flow, member, rt.server.yield)
 		if err != nil && ctx.Err() == nil { // the client is still waiting
 			rt.shedLog.Log(rt.server.config.Logger, slog.LevelWarn, "shed",
 				"overloaded: rejecting the requests of a subnet that exceeds its share", "subnet", member)

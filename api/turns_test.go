@@ -47,7 +47,7 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 				runnable.Add(1)
 				<-idle
 			})
-			share := int64(8 * runtime.GOMAXPROCS(0))
+			share := int64(runtime.GOMAXPROCS(0)+1) / 2
 			var clients sync.WaitGroup
 			for i := range 3 * share {
 				clients.Go(func() { h.do(r.from(fmt.Sprint("10.0.0.", i%200))) })
@@ -67,40 +67,41 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 // The node is so busy that no turn ends.
 func TestTurns_FloodFromManySubnetsGetsOneShare(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		h := newProxiedFixture(t, func(*api.Config) {})
-		page := request{method: "GET", target: "/v1/sessions"}
-		share := 8 * runtime.GOMAXPROCS(0)
-		flood := func(i int) request { return page.from(fmt.Sprintf("10.%d.%d.1", i/256, i%256)) }
-		const office = "172.16.0.1"
-		h.do(request{method: "GET", target: "/v1/session", key: h.user}.from(office))
-		for range 8 {
-			h.do(page.from(office))
-			for i := range 3 * share {
-				h.do(flood(i))
+	const office = "172.16.0.1"
+	for name, other := range map[string]string{"known subnet": office, "new subnet": "172.17.0.1"} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newProxiedFixture(t, func(*api.Config) {})
+			page := request{method: "GET", target: "/v1/sessions"}
+			share := (runtime.GOMAXPROCS(0) + 1) / 2
+			flood := func(i int) request { return page.from(fmt.Sprintf("10.%d.%d.1", i/256, i%256)) }
+			h.do(request{method: "GET", target: "/v1/session", key: h.user}.from(office))
+			for range 8 {
+				h.do(page.from(office))
+				for i := range 3 * share {
+					h.do(flood(i))
+				}
 			}
-		}
-		var runnable atomic.Int64
-		idle := make(chan struct{})
-		h.server.SetYield(func() {
-			runnable.Add(1)
-			<-idle
+			var runnable atomic.Int64
+			idle := make(chan struct{})
+			h.server.SetYield(func() {
+				runnable.Add(1)
+				<-idle
+			})
+			var clients sync.WaitGroup
+			for i := range 3 * share {
+				clients.Go(func() { h.do(flood(i)) })
+			}
+			synctest.Wait()
+			ofFlood := int(runnable.Load())
+			clients.Go(func() { h.do(page.from(other)) })
+			synctest.Wait()
+			if got := int(runnable.Load()); ofFlood != share || got != share+1 {
+				t.Errorf("%d requests of the flood are runnable and %d of a %s, want %d and 1", ofFlood, got-ofFlood, name, share)
+			}
+			close(idle)
+			clients.Wait()
 		})
-		var clients sync.WaitGroup
-		for i := range 3 * share {
-			clients.Go(func() { h.do(flood(i)) })
-		}
-		synctest.Wait()
-		for _, client := range []string{office, "172.17.0.1"} {
-			clients.Go(func() { h.do(page.from(client)) })
-		}
-		synctest.Wait()
-		if got := int(runnable.Load()); got != share+2 {
-			t.Errorf("%d requests are runnable, want %d of the flood, one of a known subnet and one of a new one", got, share)
-		}
-		close(idle)
-		clients.Wait()
-	})
+	}
 }
 
 func TestTurns_LogNamesTheShedSubnet(t *testing.T) {

@@ -3,8 +3,6 @@ package redis
 import (
 	"context"
 	"testing"
-
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // HoldReportSlot takes an application's slot for commands such as INFO, until the test ends.
@@ -16,11 +14,10 @@ func (s *Server) HoldReportSlot(t *testing.T, application string) {
 	t.Cleanup(release)
 }
 
-// SetIOTurns replaces the turns for output and their pass through the run queue. No connection may be open.
-func (s *Server) SetIOTurns(slots int, yield func()) {
+// SetYield replaces a turn's pass through the run queue. No connection may be open.
+func (s *Server) SetYield(yield func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ioTurns = fairqueue.NewSemaphore(slots, "connections")
 	s.yield = yield
 }
 

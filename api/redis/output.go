@@ -1,10 +1,6 @@
 package redis
 
-import (
-	"runtime"
-
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
-)
+import "github.com/hydrastore/hydrastore/internal/fairqueue"
 
 const (
 	// outputPerTurn takes about 0.2 ms to encrypt and send.
@@ -12,14 +8,14 @@ const (
 	// connectionCommandBytes is the output that takes as long as a command such as CLIENT INFO. Such commands wait in no
 	// queue of the keyspace, and the reply can be a few bytes.
 	connectionCommandBytes = 2 << 10
-	// ioTurnsPerProcessor, of which one application gets half, keep other goroutines waiting for about 3 ms.
-	ioTurnsPerProcessor = 32
+	// ioTurnsPerSlice keep other goroutines waiting for at most 6 ms.
+	ioTurnsPerSlice = 32
 )
 
 // newIOTurns returns the turns for sending replies and messages, for the input of a crowd, and for each further part of
 // a pipeline. One PUBLISH can cause gigabytes of output on thousands of connections.
-func newIOTurns() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(ioTurnsPerProcessor*runtime.GOMAXPROCS(0), "connections")
+func newIOTurns() *fairqueue.Turns {
+	return fairqueue.NewTurns(ioTurnsPerSlice, "connections")
 }
 
 // Write implements io.Writer for the RESP encoder.
@@ -40,6 +36,6 @@ func (c *conn) chargeOutput(bytes int) {
 func (c *conn) awaitIOTurn() {
 	c.written = 0
 	if c.app != nil {
-		_ = c.server.ioTurns.TakeTurn(c.transport.raw.Context(), c.app.name, c.server.yield)
+		_ = c.server.ioTurns.Take(c.transport.raw.Context(), c.app.name, c.server.yield)
 	}
 }

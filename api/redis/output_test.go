@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +15,7 @@ func TestOutput_TakesTurnsByItsSize(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	var turns atomic.Int64
-	h.server.SetIOTurns(2, func() { turns.Add(1) })
+	h.server.SetYield(func() { turns.Add(1) })
 	c, value := h.open(), strings.Repeat("x", 1<<20)
 	c.do("SET", "large", value)
 	if got := turns.Load(); got != 0 {
@@ -30,7 +31,7 @@ func TestConnectionCommands_TakeTurnsByTheirNumber(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	var turns atomic.Int64
-	h.server.SetIOTurns(2, func() { turns.Add(1) })
+	h.server.SetYield(func() { turns.Add(1) })
 	c := h.open()
 	for range 640 {
 		c.do("PING")
@@ -45,7 +46,7 @@ func TestPipeline_TakesTurnForEachFurtherPart(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	var turns atomic.Int64
-	h.server.SetIOTurns(2, func() { turns.Add(1) })
+	h.server.SetYield(func() { turns.Add(1) })
 	c := h.open()
 	c.send("GET k\r\nEVAL return 0\r\nGET k\r\n")
 	for range 3 {
@@ -60,7 +61,7 @@ func TestInput_OfCrowdTakesTurns(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	var turns atomic.Int64
-	h.server.SetIOTurns(2, func() { turns.Add(1) })
+	h.server.SetYield(func() { turns.Add(1) })
 	other, first := h.otherApplication().open(), h.open()
 	for range 127 {
 		h.open()
@@ -86,8 +87,8 @@ func TestOutput_SubscribersWaitOutsideTheRunQueue(t *testing.T) {
 	busy := make(chan struct{})
 	resume := sync.OnceFunc(func() { close(busy) })
 	defer resume()
-	const share = 4
-	h.server.SetIOTurns(2*share, func() {
+	share := (runtime.GOMAXPROCS(0) + 1) / 2
+	h.server.SetYield(func() {
 		runnable.Add(1)
 		<-busy
 	})

@@ -33,7 +33,7 @@ type Server struct {
 	metrics        *metrics
 	connections    *connlimit.Limiter
 	parseSlots     *fairqueue.Semaphore
-	ioTurns        *fairqueue.Semaphore
+	ioTurns        *fairqueue.Turns
 	yield          func()               // runtime.Gosched
 	reportSlots    *fairqueue.Semaphore // one for each application; see buildsReport
 	shares         *connectionShares

@@ -65,7 +65,7 @@ type Limiter struct {
 	received atomic.Int64 // the sum of Conn.received
 	open     atomic.Int64 // changed under mu
 
-	longTurns, shortTurns *fairqueue.Semaphore
+	longTurns, shortTurns *fairqueue.Turns
 	signing               *signingQueue
 
 	mu      sync.Mutex
@@ -88,7 +88,7 @@ func New(limits Limits) *Limiter {
 	}
 	return &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
-		longTurns: newTurns(longTurns), shortTurns: newTurns(shortTurns), signing: newSigningQueue(),
+		longTurns: newTurns(longTurnsPerSlice), shortTurns: newTurns(shortTurnsPerSlice), signing: newSigningQueue(),
 	}
 }
 

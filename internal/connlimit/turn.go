@@ -2,16 +2,15 @@ package connlimit
 
 import (
 	"net"
-	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// The turns of each processor, of which one subnet gets half. A key exchange takes up to a millisecond and a short
-// request a tenth of that, so either kind keeps other goroutines waiting for about 15 ms.
+// The turns in a time slice; see fairqueue.NewTurns. A key exchange takes up to a millisecond and a short request a tenth
+// of that, so either kind keeps other goroutines waiting for at most about 15 ms.
 const (
-	longTurns  = 16
-	shortTurns = 128
+	longTurnsPerSlice  = 16
+	shortTurnsPerSlice = 128
 )
 
 const (
@@ -23,14 +22,12 @@ const (
 	crowd = 128
 )
 
-func newTurns(perProcessor int) *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(perProcessor*runtime.GOMAXPROCS(0), "connections")
-}
+func newTurns(perSlice int) *fairqueue.Turns { return fairqueue.NewTurns(perSlice, "connections") }
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
-func (c *Conn) awaitTurn(turns *fairqueue.Semaphore) error {
-	if turns.TakeTurn(c.ctx, *c.flow.Load(), c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
+func (c *Conn) awaitTurn(turns *fairqueue.Turns) error {
+	if turns.Take(c.ctx, *c.flow.Load(), c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil
@@ -46,7 +43,7 @@ func (k subnetKey) flow() string {
 // awaitTurnForInput waits for the turn that an idle connection needs after it has read n bytes, if any.
 func (c *Conn) awaitTurnForInput(n int) error {
 	lim := c.limiter
-	var turns *fairqueue.Semaphore
+	var turns *fairqueue.Turns
 	inHandshake := lim.limits.TLS && !c.established.Load()
 	switch {
 	case inHandshake || c.received.Load() > shortBytes:

@@ -79,7 +79,7 @@ func TestTurns_AreTakenForShortRequestsOfACrowd(t *testing.T) {
 func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		share := 8 * runtime.GOMAXPROCS(0)
+		share := (runtime.GOMAXPROCS(0) + 1) / 2
 		var runnable, handshakes, skipped atomic.Int64
 		busy := make(chan struct{})
 		p := newPort(t, connlimit.Limits{Total: 10 * share, TLS: true, Yield: func() {

@@ -5,7 +5,7 @@ import "context"
 type turnKey struct{}
 
 // WithTurns returns the context of a request that shares the processors with those of other clients. take waits for
-// the client's next turn, as fairqueue.Semaphore.TakeTurn does.
+// the client's next turn, as fairqueue.Turns.Take does.
 func WithTurns(ctx context.Context, take func(context.Context) error) context.Context {
 	return context.WithValue(ctx, turnKey{}, take)
 }

@@ -1,8 +1,22 @@
 package fairqueue
 
+import "time"
+
 // NewTimeSlicedSlot is NewTimeSlicedSemaphore with one slot, and with yield in place of runtime.Gosched.
 func NewTimeSlicedSlot(yield func()) *Semaphore {
 	s := NewSemaphore(1, "pipelines")
 	s.yield = yield
 	return s
+}
+
+// NewTurnsWithOneSlot is NewTurns for any number of processors.
+func NewTurnsWithOneSlot(perSlice int) *Turns {
+	t := NewTurns(perSlice, "requests")
+	t.slots = NewSemaphore(1, "requests")
+	return t
+}
+
+// ContinueSlice plays a goroutine that has waited for a processor since it got its slot.
+func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool, yield func()) {
+	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, yield)
 }

@@ -26,6 +26,9 @@ type Item[K comparable, T any] struct {
 // Len returns the number of items.
 func (q *Queue[K, T]) Len() int { return q.count }
 
+// hasGroup reports whether any path with this first element has an item.
+func (q *Queue[K, T]) hasGroup(group K) bool { return q.root.byKey[group] != nil }
+
 // Push appends a request to the flow at path. A cost below 1 counts as 1.
 func (q *Queue[K, T]) Push(path []K, cost time.Duration, value T) *Item[K, T] {
 	if q.count == 0 {
@@ -102,7 +105,7 @@ const maxWaitDivisor = 4
 // measured rate, the request is admitted. So is the only request of a group, which has not caused the backlog.
 func (q *Queue[K, T]) Admits(ctx context.Context, path []K, cost time.Duration) bool {
 	deadline, limited := ctx.Deadline()
-	if !limited || q.root.byKey[path[0]] == nil {
+	if !limited || !q.hasGroup(path[0]) {
 		return true
 	}
 	return q.rate.timeFor(q.root.costAhead(path, cost)-cost) <= time.Until(deadline)/maxWaitDivisor

@@ -15,42 +15,37 @@ import (
 // slotCost is the cost of every request for a slot. It is large enough for serviceRate to halve it without rounding.
 const slotCost = time.Millisecond
 
-const (
-	// slowTurn is the longest pass through the run queue that leaves Raft time for the few passes of a heartbeat.
-	slowTurn = 50 * time.Millisecond
-	// minTurnsPart of the slots is never withheld, because other work can make the turns slow.
-	minTurnsPart = 8
-)
-
 // Semaphore limits concurrent work, and shares its slots between flows. Its methods are safe for concurrent use.
 type Semaphore struct {
-	work        string
-	perFlow     int
-	maxWithheld int
-	yield       func() // at the end of a time slice; nil = no time slices
+	work    string
+	perFlow int
+	yield   func() // at the end of a time slice; nil = no time slices
 
-	mu       sync.Mutex
-	free     int
-	withheld int            // slots that are neither free nor held; see TakeTurn
-	held     map[string]int // by flow
-	waiting  Queue[string, slotRequest]
+	mu      sync.Mutex
+	free    int
+	held    map[string]int // by flow
+	waiting Queue[string, slotRequest]
 }
 
 // slotRequest is a caller that waits for a slot.
 type slotRequest struct {
 	flow    string
 	granted chan struct{} // closed when the caller has a slot
-	used    time.Duration // of the slot's time slice; set before granted is closed
+	from    handover      // set before granted is closed
+}
+
+// handover describes how a waiting request got its slot.
+type handover struct {
+	at         time.Time
+	flow       string        // that has released the slot
+	used       time.Duration // of the slot's time slice
+	hasBacklog bool          // more requests of the new holder's flow are waiting
 }
 
 // NewSemaphore returns a Semaphore with the given number of slots, at least 1. One flow gets at most half of them,
 // rounded up. work is a plural noun for error messages, such as "scripts".
 func NewSemaphore(slots int, work string) *Semaphore {
-	slots = max(1, slots)
-	return &Semaphore{
-		work: work, perFlow: math.MaxInt, maxWithheld: max(0, slots-max(2, slots/minTurnsPart)),
-		free: slots, held: map[string]int{},
-	}
+	return &Semaphore{work: work, perFlow: math.MaxInt, free: max(1, slots), held: map[string]int{}}
 }
 
 // NewProcessorSemaphore returns a Semaphore for work that only computes. One flow gets all processors but one, and at
@@ -86,59 +81,29 @@ func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), e
 
 // AcquireAsMember is Acquire for a flow whose members, such as subnets, take turns within its share.
 func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (release func(), err error) {
-	request, admitted := s.takeSlotOrEnqueue(ctx, flow, member)
-	if !admitted {
-		return nil, ErrOverloaded(s.work)
-	}
-	if request != nil && !s.await(ctx, request) {
-		return nil, ErrOverloaded(s.work)
+	from, err := s.acquire(ctx, flow, member)
+	if err != nil {
+		return nil, err
 	}
 	granted := &slot{semaphore: s, flow: flow}
-	if request != nil && s.yield != nil {
-		granted.continueTimeSlice(request.Value.used)
+	if from != nil && s.yield != nil {
+		granted.continueTimeSlice(from)
 	}
 	return granted.release, nil
 }
 
-// TakeTurn precedes a bounded computation that thousands of goroutines may want to start at once. yield is
-// runtime.Gosched, except in tests. The errors are those of Acquire.
-//
-// Go's scheduler has no priorities, so the goroutines of Raft and of all other clients would wait behind those. So each
-// holds a slot of its flow while it passes through the run queue once. On an idle node that takes no time. On a busy
-// one the slots fill, and further goroutines wait in the fair queue instead of the run queue. The slot is free again
-// before the computation starts, so a client that stalls cannot keep it.
-//
-// The right number of slots depends on the computations and on the processor time that the node gets. So each slow turn
-// withholds a slot, and each fast one returns one.
-func (s *Semaphore) TakeTurn(ctx context.Context, flow string, yield func()) error {
-	return s.TakeTurnAsMember(ctx, flow, "", yield)
-}
-
-// TakeTurnAsMember is TakeTurn for a flow whose members take turns within its share.
-func (s *Semaphore) TakeTurnAsMember(ctx context.Context, flow, member string, yield func()) error {
-	release, err := s.AcquireAsMember(ctx, flow, member)
-	if err != nil {
-		return err
-	}
-	defer release()
-	began := time.Now()
-	yield()
-	s.adaptSlots(time.Since(began))
-	return nil
-}
-
-// adaptSlots precedes the release of a turn's slot, which grants any slot that has become free.
-func (s *Semaphore) adaptSlots(took time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// acquire takes a slot, which the caller must release. The handover is nil if the slot was free.
+func (s *Semaphore) acquire(ctx context.Context, flow, member string) (*handover, error) {
+	request, admitted := s.takeSlotOrEnqueue(ctx, flow, member)
 	switch {
-	case took > slowTurn && s.withheld < s.maxWithheld:
-		s.withheld++
-		s.free--
-	case took <= slowTurn && s.withheld > 0:
-		s.withheld--
-		s.free++
+	case !admitted:
+		return nil, ErrOverloaded(s.work)
+	case request == nil:
+		return nil, nil
+	case !s.await(ctx, request):
+		return nil, ErrOverloaded(s.work)
 	}
+	return &request.Value.from, nil
 }
 
 // slot is a granted slot. It needs fewer allocations than sync.OnceFunc, and every Redis command takes one.
@@ -151,12 +116,15 @@ type slot struct {
 	began time.Time     // zero if this request does not count towards a time slice
 }
 
-func (s *slot) continueTimeSlice(used time.Duration) {
-	if used >= timeSlice {
-		restIfCongested(s.semaphore.yield)
-		used = 0
+// continueTimeSlice continues the time slice of the slot's last holder, if that was of the same flow.
+func (s *slot) continueTimeSlice(from *handover) {
+	if from.flow == s.flow {
+		s.used = from.used
 	}
-	s.used = used
+	if s.used >= timeSlice {
+		restIfCongested(s.semaphore.yield)
+		s.used = 0
+	}
 	s.began = time.Now()
 }
 
@@ -219,8 +187,7 @@ func (s *Semaphore) takeSlotLocked(flow string) {
 	s.held[flow]++
 }
 
-// release frees a slot of flow and grants the free slots to waiting requests. One of the same flow continues the slot's
-// time slice.
+// release frees a slot of flow and grants the free slots to waiting requests. used is that of the slot's time slice.
 func (s *Semaphore) release(flow string, used time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -232,9 +199,7 @@ func (s *Semaphore) release(flow string, used time.Duration) {
 	for next := s.waiting.NextInGroup(s.mayRunLocked); next != nil; next = s.waiting.NextInGroup(s.mayRunLocked) {
 		s.waiting.Serve(next)
 		s.takeSlotLocked(next.Value.flow)
-		if next.Value.flow == flow {
-			next.Value.used = used
-		}
+		next.Value.from = handover{at: time.Now(), flow: flow, used: used, hasBacklog: s.waiting.hasGroup(next.Value.flow)}
 		close(next.Value.granted)
 	}
 }

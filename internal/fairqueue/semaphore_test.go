@@ -145,38 +145,6 @@ func TestSemaphore_AdmitsBurstThatStartsSlowly(t *testing.T) {
 	})
 }
 
-func TestSemaphore_TurnsAdaptToTheRunQueue(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := fairqueue.NewSemaphore(64, "turns")
-		for _, step := range []struct {
-			delay time.Duration
-			want  int64
-		}{{time.Millisecond, 32}, {time.Second, 4}, {time.Millisecond, 32}} {
-			for range 64 {
-				_ = s.TakeTurn(t.Context(), "a", func() { time.Sleep(step.delay) })
-			}
-			var runnable atomic.Int64
-			var flood sync.WaitGroup
-			idle := make(chan struct{})
-			for range 64 {
-				flood.Go(func() {
-					_ = s.TakeTurn(t.Context(), "a", func() {
-						runnable.Add(1)
-						<-idle
-					})
-				})
-			}
-			synctest.Wait()
-			if got := runnable.Load(); got != step.want {
-				t.Errorf("after turns of %v, %d of a flow are runnable, want %d", step.delay, got, step.want)
-			}
-			close(idle)
-			flood.Wait()
-		}
-	})
-}
-
 // Time is simulated.
 func TestSemaphore_SlowFlowShedsNoBurstOfAnother(t *testing.T) {
 	t.Parallel()

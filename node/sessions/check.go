@@ -20,8 +20,8 @@ type CheckService struct {
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
 	responses  *responder
-	turns      *fairqueue.Semaphore // by user
-	yield      func()               // runtime.Gosched
+	turns      *fairqueue.Turns // by user
+	yield      func()           // runtime.Gosched
 }
 
 // Check validates the target session's key and returns the session with its roles and attributes. It counts as a use

@@ -2,7 +2,6 @@ package sessions
 
 import (
 	"context"
-	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -14,12 +13,12 @@ const (
 	cheapCheckBytes = 1 << 10
 	// decryptionBytes is added to the size of a sealed attribute, whose key must be derived first.
 	decryptionBytes = 256
-	// checkTurns is the number of turns of each processor, of which one caller gets half.
-	checkTurns = 16
+	// checkTurnsPerSlice suits checks of up to a millisecond; see fairqueue.NewTurns.
+	checkTurnsPerSlice = 16
 )
 
-func newCheckTurns() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(checkTurns*runtime.GOMAXPROCS(0), "checks of this caller")
+func newCheckTurns() *fairqueue.Turns {
+	return fairqueue.NewTurns(checkTurnsPerSlice, "checks of this caller")
 }
 
 // awaitTurns precedes the decryption and encoding of a session's attributes, if they are large. One read index can
@@ -37,7 +36,7 @@ func (s *CheckService) awaitTurns(ctx context.Context, t *access.Target) error {
 	}
 	caller := t.Caller().Session()
 	err := fairqueue.TakeTurnsFor(size, func() error {
-		return s.turns.TakeTurnAsMember(ctx, flowOf(caller), t.Session().User, s.yield)
+		return s.turns.TakeAsMember(ctx, flowOf(caller), t.Session().User, s.yield)
 	})
 	if err != nil {
 		s.core.CountShed(fsm.KeyOwner{Name: caller.User})

@@ -62,7 +62,7 @@ func TestCheck_UsersOfOneServiceShareTheirTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := nodetest.New(t, nodetest.Options{})
 		shop := contract.Call{Key: s.AddUser(t, "shop", "a password of the shop", session.RoleService)}
-		share := 8 * runtime.GOMAXPROCS(0)
+		share := (runtime.GOMAXPROCS(0) + 1) / 2
 		var runnable atomic.Int64
 		idle := make(chan struct{})
 		s.SetYield(func() {
