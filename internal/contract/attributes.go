@@ -1,11 +1,12 @@
 package contract
 
 import (
-	"bytes"
 	"encoding/json"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -49,7 +50,8 @@ func (l AttributeLimits) CheckSealedValueSizes(values session.Attributes) error 
 }
 
 // CanonicalPatch validates every value of p and returns it in canonical JSON (no insignificant space, sorted object
-// keys, no repeated keys), so that equal values have equal bytes before they reach the log. Deletions stay "null".
+// keys), so that equal values have equal bytes before they reach the log. Deletions stay "null". A repeated key is
+// invalid.
 func CanonicalPatch(p session.AttributePatch, l AttributeLimits) (session.AttributePatch, error) {
 	if len(p) > session.MaxAttributes {
 		return nil, ErrTooManyAttributes()
@@ -116,22 +118,12 @@ func canonicalValue(name string, value json.RawMessage, maxSize int) (json.RawMe
 	if err := checkDepth(name, value); err != nil {
 		return nil, err
 	}
-	if !utf8.Valid(value) || !json.Valid(value) {
-		return nil, session.Invalid("attributes."+truncateForError(name), "the value is not one JSON value in UTF-8")
+	// Numbers keep their text, which preserves 64-bit integers.
+	canonical, err := jsontext.AppendFormat(nil, value, jsontext.ReorderRawObjects(true), jsontext.EscapeForJS(true))
+	if err != nil {
+		return nil, session.Invalid("attributes."+truncateForError(name),
+			"the value is not one JSON value in UTF-8 without repeated keys")
 	}
-	decoder := json.NewDecoder(bytes.NewReader(value))
-	decoder.UseNumber() // preserves 64-bit integers
-	var decoded any
-	if err := decoder.Decode(&decoded); err != nil {
-		return nil, session.Invalid("attributes."+truncateForError(name), "the value is not one JSON value in UTF-8")
-	}
-	var out bytes.Buffer
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(decoded); err != nil {
-		return nil, session.Invalid("attributes."+truncateForError(name), "the value cannot be written as JSON")
-	}
-	canonical := bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 	if len(canonical) > maxSize {
 		return nil, errAttributeTooLarge(name, len(canonical), maxSize)
 	}

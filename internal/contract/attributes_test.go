@@ -68,6 +68,7 @@ func TestAttributeLimits_Boundaries(t *testing.T) {
 		"two values":              {session.AttributePatch{"x": json.RawMessage(`1 2`)}, session.CodeInvalid},
 		"a bracket too many":      {session.AttributePatch{"x": json.RawMessage(`1]`)}, session.CodeInvalid},
 		"bytes that are no UTF-8": {session.AttributePatch{"x": json.RawMessage("\"\xff\"")}, session.CodeInvalid},
+		"a repeated key":          {session.AttributePatch{"x": json.RawMessage(`{"a":1,"a":2}`)}, session.CodeInvalid},
 		"no JSON":                 {session.AttributePatch{"x": json.RawMessage(`{a:1}`)}, session.CodeInvalid},
 	} {
 		if _, err := contract.CanonicalPatch(c.patch, contract.DefaultAttributeLimits()); session.CodeOf(err) != c.code {
