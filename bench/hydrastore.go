@@ -171,6 +171,14 @@ func (t *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 		_, err := anyNode.CreateUser(ctx, session.NewUser{Name: name, Password: password})
 		return err
 	}
+	p.addService = func(ctx context.Context, name string) (session.Key, error) {
+		account := session.NewUser{Name: name, Password: password, Roles: []session.Role{session.RoleService}}
+		if _, err := anyNode.CreateUser(ctx, account); err != nil {
+			return session.Key{}, err
+		}
+		issued, err := anyNode.With(session.Key{}).Login(ctx, session.Login{User: name, Password: password})
+		return issued.Key, err
+	}
 	socket := filepath.Join(t.dir, p.name, "node1", "operator.sock")
 	operator, err := client.New(client.Config{Socket: socket})
 	if err != nil {

@@ -50,6 +50,7 @@ func pressureCases() []pressureCase {
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
 		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
+		{name: "nested-logins", connections: overloadConnections, noControl: true, prepare: nestedLogins},
 		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
 		{name: "unknown-keys", connections: 300, noControl: true, prepare: unknownKeys},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
@@ -264,6 +265,18 @@ func delegations(ctx context.Context, p *target) (callerFactory, error) {
 			return encodeRequest("POST", host, "/v1/session/delegate", keys[nth%len(keys)], body)
 		})
 	}, nil
+}
+
+// nestedLogins logs a user in as a service, with 16 KiB of attributes that are expensive to parse.
+func nestedLogins(ctx context.Context, p *target) (callerFactory, error) {
+	key, err := p.addService(ctx, "greedy")
+	value := "[" + strings.Repeat("[],", 1300) + "[]]"
+	body := fmt.Sprintf(`{"user":"guest","attributes":{"a":%[1]s,"b":%[1]s,"c":%[1]s,"d":%[1]s}}`, value)
+	return func(nth int) *caller {
+		return httpCaller(p, nth, func(host string, _ int) []byte {
+			return encodeRequest("POST", host, "/v1/sessions", key.Reveal(), body)
+		})
+	}, err
 }
 
 func wrongPasswords(_ context.Context, p *target) (callerFactory, error) {

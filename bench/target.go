@@ -34,6 +34,8 @@ type target struct {
 	restarting     *sync.Mutex // guards servers against peakResident
 	// addUser creates an account with role user. It is nil if unsupported.
 	addUser func(ctx context.Context, name, password string) error
+	// addService creates an account with role service and logs it in. It is nil if unsupported.
+	addService func(ctx context.Context, name string) (session.Key, error)
 	// expireBulk expires all sessions of the policy "bulk" at once. It is nil if unsupported.
 	expireBulk func(context.Context) error
 	// grow adds sessions of the policy "bulk" faster than logins can. It is nil if unsupported.
