@@ -174,6 +174,17 @@ func (m *Machine) KeyOwner(h session.KeyHash) KeyOwner {
 	return KeyOwner{Name: username.ShareOwner(string(s.users.name(r.user)))}
 }
 
+// ServicePolicy returns the policy of a valid key's session if a service has created it, and otherwise "".
+func (m *Machine) ServicePolicy(h session.KeyHash) string {
+	return withReadLock(m, func(s *state) string {
+		slot, _ := s.findValidKey(h, m.self())
+		if slot == 0 || !s.sessions.isFromService(s.sessions.at(slot)) {
+			return ""
+		}
+		return s.policies.at(s.sessions.at(slot).policy).Name
+	})
+}
+
 // KeyExpiry returns when a rotated or device-bound key expires (0 = already expired), or false for any other key. The
 // caller compares it with its own time, which is more recent than the replicated clock.
 func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {

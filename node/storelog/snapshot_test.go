@@ -175,6 +175,45 @@ func TestCapacity_OneCallerLeavesRoomForOthers(t *testing.T) {
 	}
 }
 
+// loginService creates a service and returns a function that logs a user in with it, and returns the key's hash.
+func (s *serverRecord) loginService(t *testing.T) func(user string) []byte {
+	s.submit(t, policy("web"))
+	s.submit(t, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
+		Name: "shop", Mode: fsmpb.PutUser_MODE_CREATE, PasswordHash: new("a hash"), Caller: &fsmpb.Caller{System: true},
+		Roles:    &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}},
+		Policies: &fsmpb.NameList{Names: []string{"web"}},
+	}}})
+	account, _ := s.machine.User("shop")
+	command := login("shop", "web")
+	own := command.GetCreateSession()
+	own.Trusted, own.Caller, own.UserVersion = false, nil, account.Version
+	s.submit(t, command)
+	return func(user string) []byte {
+		c := login(user, "web")
+		c.GetCreateSession().Caller = &fsmpb.Caller{KeyHash: own.KeyHash}
+		s.submit(t, c)
+		return c.GetCreateSession().KeyHash
+	}
+}
+
+func TestCapacity_UsersOfOneServiceHaveOneShare(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	store.SetLimit(12 << 20)
+	a := start(t, store, nil)
+	loginByService := a.loginService(t)
+	var err error
+	for i := 0; err == nil && i < 80; i++ { // half of the free memory
+		c := rejectedLogin()
+		c.GetCreateSession().Caller = &fsmpb.Caller{KeyHash: loginByService(named("user", i))}
+		_, _, err = a.Submit(t.Context(), c)
+	}
+	if !errors.Is(err, fairqueue.ErrShed) {
+		t.Fatalf("got %v, want the service's users to be shed", err)
+	}
+	loginByService("ada")
+}
+
 func TestCapacity_LimitsStagedCommands(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
