@@ -6,8 +6,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// The turns in a time slice; see fairqueue.NewTurns. A key exchange takes up to a millisecond and a short request a tenth
-// of that, so either kind keeps other goroutines waiting for at most about 15 ms.
+// The turns in a time slice; see fairqueue.NewTurns. A key exchange takes up to a millisecond and a short request a
+// tenth of that, so either kind keeps other goroutines waiting for at most about 15 ms.
 const (
 	longTurnsPerSlice  = 16
 	shortTurnsPerSlice = 128

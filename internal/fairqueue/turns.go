@@ -9,9 +9,9 @@ import (
 const (
 	// turnSlice is the use of a slot after which it passes through the run queue.
 	turnSlice = time.Millisecond
-	// restSlices is the length of the rest after a slice that took more than congestedPass, in such slices. A flood thus
-	// gets a third of the time while the processors are busy. Rests of this length cost a cheap load no throughput, because
-	// few of its slices are that long (docs/adr/0191).
+	// restSlices is the length of the rest after a slice that took more than congestedPass, in such slices. A flood
+	// thus gets a third of the time while the processors are busy. Few slices of cheap requests are that long
+	// (docs/adr/0191).
 	restSlices = 2
 )
 

@@ -38,7 +38,8 @@ func (s *AttributeService) Alter(
 	command.Address = to.Address
 	command.Caller = to.Caller
 	command.Validated = to.Validated
-	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_AlterSession{AlterSession: command}})
+	kind := &fsmpb.Command_AlterSession{AlterSession: command}
+	result, index, err := s.responses.turns.submit(ctx, to.KeyHash, &fsmpb.Command{Kind: kind})
 	if err != nil {
 		return session.CheckResult{}, err
 	}

@@ -75,7 +75,7 @@ func (s *AttributeService) submitPatch(
 		return session.CheckResult{}, err
 	}
 	kind := &fsmpb.Command_PatchAttributes{PatchAttributes: command}
-	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: kind})
+	result, index, err := s.responses.turns.submit(ctx, to.KeyHash, &fsmpb.Command{Kind: kind})
 	if errors.Is(err, fsm.OutdatedLocation) {
 		return session.CheckResult{}, errWrongStorage
 	}

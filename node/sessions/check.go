@@ -7,7 +7,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/core"
@@ -20,8 +19,6 @@ type CheckService struct {
 	fsm        *fsm.Machine
 	authorizer *access.Authorizer
 	responses  *responder
-	turns      *fairqueue.Turns // by user
-	yield      func()           // runtime.Gosched
 }
 
 // Check validates the target session's key and returns the session with its roles and attributes. It counts as a use
@@ -52,7 +49,7 @@ func (s *CheckService) check(ctx context.Context, c contract.Call, touch bool) (
 			return session.CheckResult{}, err
 		}
 	}
-	if err := s.awaitTurns(ctx, t); err != nil {
+	if err := s.responses.turns.beforeRead(ctx, t); err != nil {
 		return session.CheckResult{}, err
 	}
 	if !touch || !t.Caller().CountsAsUse() {

@@ -55,6 +55,11 @@ func (s *LoginService) submitCreateSession(
 		s.throttle.Refund(ctx, create.Attempt)
 		return key, nil, 0, err
 	}
+	afterWrite, err := s.responses.turns.beforeWrite(ctx, create.Replaces) // the new session inherits its attributes
+	if err != nil {
+		s.throttle.Refund(ctx, create.Attempt)
+		return key, nil, 0, err
+	}
 	var rejection error
 	for params, carries := 0, 0; params < maxPolicyAttempts && carries < maxCarryAttempts; {
 		all, err := s.inheritSealedAttributes(ctx, create, initial)
@@ -77,12 +82,15 @@ func (s *LoginService) submitCreateSession(
 		}
 		result, index, err = s.submitLogin(ctx, create)
 		switch {
+		case err == nil:
+			afterWrite()
+			return key, result, index, nil
 		case errors.Is(err, fsm.OutdatedPolicy):
 			params++
 		case errors.Is(err, fsm.OutdatedCarried):
 			carries++
 		default:
-			if err != nil && session.CodeOf(err) != session.CodeOutcomeUnknown { // a login that is applied refunds it
+			if session.CodeOf(err) != session.CodeOutcomeUnknown { // a login that is applied refunds it
 				s.throttle.Refund(ctx, create.Attempt)
 			}
 			if initial.invalidCallerKey && errors.Is(err, contract.ErrAttributesForbidden()) {

@@ -62,8 +62,8 @@ func (s *DelegationService) Delegate(
 	if d.IdleTimeout != nil && *d.IdleTimeout != 0 {
 		delegate.IdleMs = new(d.IdleTimeout.Milliseconds())
 	}
-	result, index, err := s.core.Submit(
-		ctx,
+	result, index, err := s.responses.turns.submit(
+		ctx, parent[:],
 		&fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{DelegateSession: delegate}},
 	)
 	if err != nil {

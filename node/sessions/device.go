@@ -50,11 +50,12 @@ func (s *DeviceService) BindDevice(
 		return session.IssuedSession{}, contract.ErrInternal("bind device", err)
 	}
 	next := successor.Hash()
-	return s.issueKey(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_BindDevice{BindDevice: &fsmpb.BindDevice{
+	bind := &fsmpb.BindDevice{
 		KeyHash: device.Key[:], Address: core.EncodeAddress(c.Address), SuccessorHash: next[:], PublicKey: publicKey,
 		Secret: secret,
 		KeyMs:  contract.DeviceKeyLifetime(s.deviceCookie).Milliseconds(),
-	}}})
+	}
+	return s.issueKey(ctx, device.Key, successor, &fsmpb.Command{Kind: &fsmpb.Command_BindDevice{BindDevice: bind}})
 }
 
 // RefreshDevice issues the next key of a device-bound session, or returns a challenge if the proof signs no valid one.
@@ -92,7 +93,7 @@ func (s *DeviceService) RefreshDevice(
 		return contract.DeviceResponse{}, contract.ErrInternal("refresh device", err)
 	}
 	next := successor.Hash()
-	issued, err := s.issueKey(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_RotateByDevice{
+	issued, err := s.issueKey(ctx, device.Key, successor, &fsmpb.Command{Kind: &fsmpb.Command_RotateByDevice{
 		RotateByDevice: &fsmpb.RotateByDevice{
 			Id: device.ID[:], KeyHash: device.Key[:], Address: core.EncodeAddress(c.Address), SuccessorHash: next[:],
 			KeyMs: contract.DeviceKeyLifetime(s.deviceCookie).Milliseconds(),
@@ -130,11 +131,11 @@ func (s *DeviceService) challengeResponse(d fsm.DeviceBoundSession) contract.Dev
 	}
 }
 
-// issueKey submits a command that gives a session its next key.
+// issueKey submits a command that gives the session with the current key its next one.
 func (s *DeviceService) issueKey(
-	ctx context.Context, key session.Key, c *fsmpb.Command,
+	ctx context.Context, current session.KeyHash, key session.Key, c *fsmpb.Command,
 ) (session.IssuedSession, error) {
-	result, index, err := s.core.Submit(ctx, c)
+	result, index, err := s.responses.turns.submit(ctx, current[:], c)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}

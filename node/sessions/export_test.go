@@ -16,5 +16,5 @@ func (s *RevocationService) RevokeListed(ctx context.Context, ids []session.ID) 
 	return s.revokeByIDs(ctx, operator, ids, false, session.ResponseMeta{})
 }
 
-// SetYield replaces the pass through the run queue. No check may be in progress.
-func (s *CheckService) SetYield(yield func()) { s.yield = yield }
+// SetYield replaces the pass through the run queue. No request may be in progress.
+func (s *CheckService) SetYield(yield func()) { s.responses.turns.yield = yield }

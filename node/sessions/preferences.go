@@ -51,8 +51,8 @@ func (s *AttributeService) PatchPreferences(
 		return session.CheckResult{}, err
 	}
 	hash := c.Key.Hash()
-	result, index, err := s.core.Submit(
-		ctx,
+	result, index, err := s.responses.turns.submit(
+		ctx, hash[:],
 		&fsmpb.Command{Kind: &fsmpb.Command_PatchPreferences{PatchPreferences: &fsmpb.PatchPreferences{
 			KeyHash: hash[:], Address: core.EncodeAddress(c.Address), Changes: attributeChanges(patch), Validated: true,
 			MaxAttributesBytes: attributeQuota(s.limits),

@@ -18,6 +18,7 @@ type responder struct {
 	fsm          *fsm.Machine
 	sealing      *sealing.Keyring
 	local        *localAttributes
+	turns        *attributeTurns
 	deviceCookie time.Duration
 }
 

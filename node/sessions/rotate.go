@@ -64,8 +64,8 @@ func (s *RotationService) rotateKey(
 		return session.IssuedSession{}, contract.ErrInternal("rotate key", err)
 	}
 	hash, next := old.Hash(), successor.Hash()
-	result, index, err := s.core.Submit(
-		ctx,
+	result, index, err := s.responses.turns.submit(
+		ctx, hash[:],
 		&fsmpb.Command{Kind: &fsmpb.Command_RotateSession{RotateSession: &fsmpb.RotateSession{
 			KeyHash: hash[:], Address: core.EncodeAddress(t.Presented().Address), Caller: t.ServiceCaller(),
 			SuccessorHash: next[:], SealedSuccessor: sealed, Reauthentication: proof, Validated: true,

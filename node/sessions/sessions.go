@@ -5,7 +5,6 @@ package sessions
 import (
 	"io"
 	"log/slog"
-	"runtime"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -67,7 +66,10 @@ type Sessions struct {
 func New(c Config) *Sessions {
 	metrics := newMetrics()
 	local := newLocalAttributes(c.LocalAttributeBytes, c.Attributes.TotalBytes)
-	responses := &responder{core: c.Core, fsm: c.FSM, sealing: c.Sealing, local: local, deviceCookie: c.DeviceCookie}
+	responses := &responder{
+		core: c.Core, fsm: c.FSM, sealing: c.Sealing, local: local, turns: newAttributeTurns(c.Core, c.FSM),
+		deviceCookie: c.DeviceCookie,
+	}
 	credentials := &credentialSealer{
 		core: c.Core, sealing: c.Sealing, keys: c.Keys, limits: c.Attributes, plainCredentials: c.PlainCredentials,
 	}
@@ -79,10 +81,7 @@ func New(c Config) *Sessions {
 			limits: c.Attributes, owner: c.Owner, random: c.Random, logins: metrics.logins,
 			providerPrefixes: c.ProviderPrefixes, tokenSharing: fairqueue.NewFlowLimit(1, "logins of this user"),
 		},
-		CheckService: &CheckService{
-			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses,
-			turns: newCheckTurns(), yield: runtime.Gosched,
-		},
+		CheckService: &CheckService{core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, responses: responses},
 		AttributeService: &AttributeService{
 			core: c.Core, fsm: c.FSM, sealing: c.Sealing, authorizer: c.Authorizer, keys: c.Keys, responses: responses,
 			credentials: credentials, local: local, limits: c.Attributes,

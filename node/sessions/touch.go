@@ -18,6 +18,9 @@ func (s *CheckService) Touch(ctx context.Context, c contract.Call) (session.Chec
 	if err != nil {
 		return session.CheckResult{}, err
 	}
+	if err := s.responses.turns.beforeRead(ctx, t); err != nil {
+		return session.CheckResult{}, err
+	}
 	return s.touch(ctx, t, true)
 }
 

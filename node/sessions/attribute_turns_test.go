@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -57,6 +58,47 @@ func TestCheck_TakesTurnsForSealedAttributes(t *testing.T) {
 }
 
 // The node is so busy that no turn ends.
+func TestWrites_TakeTurnsForStoredAttributesBeforeAndAfter(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	shop := contract.Call{Key: s.AddUser(t, "shop", "a password of the shop", session.RoleService)}
+	ctx, idle := t.Context(), time.Minute
+	small := session.AttributePatch{"b": json.RawMessage("1")}
+	bearer := func(k session.Key) contract.Call { return contract.Call{Key: k} }
+	presented := func(k session.Key) contract.Call {
+		return contract.Call{Key: shop.Key, Subject: &session.PresentedKey{Key: k}}
+	}
+	writes := map[string]func(session.Key) (any, error){
+		"patch":       func(k session.Key) (any, error) { return s.PatchAttributes(ctx, presented(k), small, nil) },
+		"preferences": func(k session.Key) (any, error) { return s.PatchPreferences(ctx, bearer(k), small) },
+		"rotation":    func(k session.Key) (any, error) { return s.Rotate(ctx, bearer(k)) },
+		"delegation": func(k session.Key) (any, error) {
+			return s.Delegate(ctx, bearer(k), session.DelegationRequest{Label: "a program"})
+		},
+		"idle timeout": func(k session.Key) (any, error) {
+			return s.Alter(ctx, bearer(k), contract.SessionChange{IdleTimeout: &idle})
+		},
+		"login": func(k session.Key) (any, error) {
+			return s.Login(ctx, presented(k), session.Login{User: "ada", Trusted: true})
+		},
+	}
+	large := session.Attributes{"a": json.RawMessage(strconv.Quote(strings.Repeat("x", 2000)))}
+	for name, write := range writes {
+		issued, err := s.Login(ctx, shop, session.Login{User: "ada", Trusted: true, Attributes: large})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var appliedAtTurn []uint64
+		s.SetYield(func() { appliedAtTurn = append(appliedAtTurn, s.Log.AppliedIndex()) })
+		if _, err := write(issued.Key); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if len(appliedAtTurn) != 2 || appliedAtTurn[0] >= appliedAtTurn[1] {
+			t.Errorf("%s: took turns at the indexes %v, want one before the write and one after it", name, appliedAtTurn)
+		}
+	}
+}
+
 func TestCheck_UsersOfOneServiceShareTheirTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
