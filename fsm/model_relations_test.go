@@ -117,7 +117,8 @@ func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 		return s.subject != "" && s.subject == string(c.SubjectHash)
 	}) {
 		byService := by != nil && !slices.Contains(by.effectiveRoles(), admin)
-		if s.isProtectedFrom(by) || byService && !slices.Contains(by.user.servicePolicies(), s.policy.name) {
+		ofOtherPolicy := byService && !slices.Contains(by.user.servicePolicies(), s.policy.name)
+		if s.isProtectedFrom(by) || ofOtherPolicy {
 			continue
 		}
 		if !m.alive(s) {

@@ -26,18 +26,24 @@ const (
 type attributeTurns struct {
 	core  *core.Core
 	fsm   *fsm.Machine
+	local *localAttributes
 	turns *fairqueue.Turns
 	yield func() // runtime.Gosched
 }
 
-func newAttributeTurns(c *core.Core, m *fsm.Machine) *attributeTurns {
+func newAttributeTurns(c *core.Core, m *fsm.Machine, local *localAttributes) *attributeTurns {
 	turns := fairqueue.NewTurns(responsesPerSlice, "requests of this caller for large attributes")
-	return &attributeTurns{core: c, fsm: m, turns: turns, yield: runtime.Gosched}
+	return &attributeTurns{core: c, fsm: m, local: local, turns: turns, yield: runtime.Gosched}
 }
 
 // beforeRead precedes a response with the target's attributes. Errors: CodeOverloaded.
 func (a *attributeTurns) beforeRead(ctx context.Context, t *access.Target) error {
-	return a.take(ctx, t.Caller().Session(), t.Session().User, responseBytes(t.Session(), t.MayReadSealed()))
+	return a.take(ctx, t.Caller().Session(), t.Session().User, a.responseBytes(t.Session(), t.MayReadSealed()))
+}
+
+// beforeRepeat precedes the response to a retried login, which has changed nothing. Errors: CodeOverloaded.
+func (a *attributeTurns) beforeRepeat(ctx context.Context, r *fsm.SessionRecord) error {
+	return a.take(ctx, r, r.User, a.responseBytes(r, true))
 }
 
 // beforeWrite precedes a write whose response has the attributes of the session with the given key hash. The caller
@@ -50,7 +56,7 @@ func (a *attributeTurns) beforeWrite(ctx context.Context, keyHash []byte) (after
 	if len(keyHash) > 0 {
 		r, _ = a.fsm.SessionByKey(session.KeyHash(keyHash)) // an unknown session takes no turn
 	}
-	bytes := responseBytes(&r, true)
+	bytes := a.responseBytes(&r, true)
 	r.Attributes = nil // not needed during the write
 	afterWrite = func() { _ = a.take(context.WithoutCancel(ctx), &r, r.User, bytes) }
 	return afterWrite, a.take(ctx, &r, r.User, bytes)
@@ -82,10 +88,13 @@ func (a *attributeTurns) take(ctx context.Context, payer *fsm.SessionRecord, use
 }
 
 // responseBytes returns the size of JSON that costs as much as a response with a session's attributes.
-func responseBytes(r *fsm.SessionRecord, opensSealed bool) (bytes int) {
-	for _, a := range r.Attributes {
-		bytes += len(a.Name) + len(a.Value)
-		if _, _, isSealed := fsm.SplitSealedValue(a.Value); isSealed && opensSealed {
+func (a *attributeTurns) responseBytes(r *fsm.SessionRecord, opensSealed bool) (bytes int) {
+	if r.AttributesLocal {
+		return a.local.sizeOf(r.ID)
+	}
+	for _, attribute := range r.Attributes {
+		bytes += len(attribute.Name) + len(attribute.Value)
+		if _, _, isSealed := fsm.SplitSealedValue(attribute.Value); isSealed && opensSealed {
 			bytes += decryptionBytes
 		}
 	}

@@ -99,6 +99,34 @@ func TestWrites_TakeTurnsForStoredAttributesBeforeAndAfter(t *testing.T) {
 	}
 }
 
+func TestResponses_TakeTurnsForRetriesAndLocalAttributes(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	operator := contract.Call{Operator: true}
+	local := session.PolicyChange{Attributes: new(session.AttributesLocal)}
+	if _, err := s.PutPolicy(t.Context(), operator, "desk", local); err != nil {
+		t.Fatal(err)
+	}
+	var turns int
+	s.SetYield(func() { turns++ })
+	large := session.Attributes{"a": json.RawMessage(strconv.Quote(strings.Repeat("x", 2000)))}
+	for _, policy := range []string{session.DefaultPolicyName, "desk"} {
+		login := session.Login{User: "ada", Trusted: true, Policy: policy, Attributes: large}
+		login.IdempotencyKey = "a random key for the policy " + policy
+		var issued session.IssuedSession
+		turns = 0
+		for range 2 {
+			var err error
+			if issued, err = s.Login(t.Context(), operator, login); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := s.Check(t.Context(), contract.Call{Key: issued.Key}); err != nil || turns != 2 {
+			t.Errorf("%s: got %d turns and %v, want one for the retry and one for the check", policy, turns, err)
+		}
+	}
+}
+
 func TestCheck_UsersOfOneServiceShareTheirTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -109,6 +109,9 @@ func (s *AttributeService) patchLocal(
 		s.credentials.seals(*t.Session()) {
 		return session.CheckResult{}, errCredentialsAttributeNodeLocal()
 	}
+	if err := s.responses.turns.beforeRead(ctx, t); err != nil {
+		return session.CheckResult{}, err
+	}
 	r, index, err := s.authorizer.Touch(ctx, t, false)
 	if err != nil {
 		return session.CheckResult{}, err

@@ -58,6 +58,13 @@ func (l *localAttributes) get(id session.ID) session.Attributes {
 	return maps.Clone(l.getLocked(id))
 }
 
+// sizeOf returns the bytes of the names and values of a session's attributes.
+func (l *localAttributes) sizeOf(id session.ID) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return payloadBytes(l.bySession[id].attributes)
+}
+
 func (l *localAttributes) getLocked(id session.ID) session.Attributes {
 	if entry, found := l.bySession[id]; found {
 		return entry.attributes

@@ -32,10 +32,13 @@ func (s *LoginService) createSession(
 		s.local.drop(id)
 		return session.IssuedSession{}, err
 	}
+	r := fsm.SessionRecordFromResult(result)
 	if result.Repeated {
 		s.local.drop(id) // this is a retry; the original request created the session under another id
+		if err := s.responses.turns.beforeRepeat(ctx, &r); err != nil {
+			return session.IssuedSession{}, err
+		}
 	}
-	r := fsm.SessionRecordFromResult(result)
 	issued, err := s.responses.issuedSession(key, r, index)
 	if err != nil {
 		return session.IssuedSession{}, err

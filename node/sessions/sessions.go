@@ -67,7 +67,7 @@ func New(c Config) *Sessions {
 	metrics := newMetrics()
 	local := newLocalAttributes(c.LocalAttributeBytes, c.Attributes.TotalBytes)
 	responses := &responder{
-		core: c.Core, fsm: c.FSM, sealing: c.Sealing, local: local, turns: newAttributeTurns(c.Core, c.FSM),
+		core: c.Core, fsm: c.FSM, sealing: c.Sealing, local: local, turns: newAttributeTurns(c.Core, c.FSM, local),
 		deviceCookie: c.DeviceCookie,
 	}
 	credentials := &credentialSealer{
