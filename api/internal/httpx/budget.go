@@ -23,16 +23,17 @@ const smallRequestBytes = 16 << 10
 // BodyMemoryBudget limits the total bytes of the bodies that one router holds: request bodies being read or processed,
 // and responses being written. It counts only requests above smallRequestBytes.
 //
-// A client that stops sending its body or reading its response stalls its request. When the budget is exhausted, the
-// longest-stalled request is evicted, so slow clients cannot lock out others. A request that is being processed cannot
-// be evicted, so each subnet has a share for those, as in fairqueue.MayTakeSlot.
+// A client that stops sending its body or reading its response stalls its request. When the budget is exhausted, one
+// of the longest-stalled requests is evicted, so slow clients cannot lock out others. A request that is being processed
+// cannot be evicted, so each subnet has a share for those, as in fairqueue.MayTakeSlot.
 type BodyMemoryBudget struct {
 	Limit   int64 // in bytes
 	buffers sync.Pool
 
-	mu      sync.Mutex
-	held    int64
-	waiting list.List // reservations blocked on client I/O or a turn, longest wait first
+	mu              sync.Mutex
+	held            int64
+	waiting         list.List          // reservations blocked on client I/O or a turn, longest wait first
+	waitingBySubnet map[netip.Addr]int // no zero values
 
 	processing int64                // the part of held that requests had when their processing began
 	bySubnet   map[netip.Addr]int64 // of processing; no zero values
@@ -128,7 +129,7 @@ func (res *BodyMemoryReservation) beginWait(abort func()) {
 // allowEvictionLocked adds a stalled request to the waiting list, if its eviction would free some of the budget.
 func (res *BodyMemoryReservation) allowEvictionLocked() {
 	if res.abort != nil && res.bytes > 0 && res.element == nil {
-		res.element = res.budget.waiting.PushBack(res)
+		res.budget.addToWaitingList(res)
 	}
 }
 
@@ -188,16 +189,31 @@ func (res *BodyMemoryReservation) reserveWhileWriting(bytes int64, write func() 
 // evictSlowClients evicts the slowest clients other than the requester until the given number of bytes is free.
 func (b *BodyMemoryBudget) evictSlowClients(requester *BodyMemoryReservation, bytes int64) bool {
 	for bytes > 0 && b.held+bytes > b.Limit {
-		slowest := b.waiting.Front()
-		if slowest != nil && slowest.Value == requester {
-			slowest = slowest.Next()
-		}
-		if slowest == nil {
+		victim := b.findVictim(requester)
+		if victim == nil {
 			return false
 		}
-		slowest.Value.(*BodyMemoryReservation).abortSlowRequest()
+		victim.abortSlowRequest()
 	}
 	return true
+}
+
+// findVictim returns the request to evict for another one, or nil. Among the longest-waiting sixteenth, it is the
+// oldest of the subnet with the most waiting requests. A flood would otherwise make every request the oldest within
+// milliseconds.
+func (b *BodyMemoryBudget) findVictim(requester *BodyMemoryReservation) (victim *BodyMemoryReservation) {
+	candidates := 1 + b.waiting.Len()/16
+	for e := b.waiting.Front(); e != nil && candidates > 0; e = e.Next() {
+		res := e.Value.(*BodyMemoryReservation)
+		if res == requester {
+			continue
+		}
+		if victim == nil || b.waitingBySubnet[res.subnet] > b.waitingBySubnet[victim.subnet] {
+			victim = res
+		}
+		candidates--
+	}
+	return victim
 }
 
 // abortSlowRequest aborts the wait of a request, which fails it. Its bytes count as free immediately.
@@ -216,10 +232,23 @@ func (res *BodyMemoryReservation) abortWrite() {
 	_ = http.NewResponseController(res.writer).SetWriteDeadline(time.Unix(1, 0))
 }
 
-func (b *BodyMemoryBudget) removeFromWaitingList(h *BodyMemoryReservation) {
-	if h.element != nil {
-		b.waiting.Remove(h.element)
-		h.element = nil
+func (b *BodyMemoryBudget) addToWaitingList(res *BodyMemoryReservation) {
+	if b.waitingBySubnet == nil {
+		b.waitingBySubnet = map[netip.Addr]int{}
+	}
+	res.element = b.waiting.PushBack(res)
+	b.waitingBySubnet[res.subnet]++
+}
+
+func (b *BodyMemoryBudget) removeFromWaitingList(res *BodyMemoryReservation) {
+	if res.element == nil {
+		return
+	}
+	b.waiting.Remove(res.element)
+	res.element = nil
+	b.waitingBySubnet[res.subnet]--
+	if b.waitingBySubnet[res.subnet] == 0 {
+		delete(b.waitingBySubnet, res.subnet)
 	}
 }
 
