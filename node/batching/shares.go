@@ -8,6 +8,7 @@ import "sync"
 type EntryShares struct {
 	mu       sync.Mutex
 	appended map[Flow]int64
+	total    int64 // of appended
 	exceeded bool
 }
 
@@ -26,6 +27,7 @@ func (s *EntryShares) Take(f Flow, bytes, limit int64) bool {
 		s.appended = map[Flow]int64{}
 	}
 	s.appended[f] += bytes
+	s.total += bytes
 	return true
 }
 
@@ -34,8 +36,17 @@ func (s *EntryShares) Refund(f Flow, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if appended, counted := s.appended[f]; counted { // not after Reset
-		s.appended[f] = max(0, appended-bytes)
+		refund := min(appended, bytes)
+		s.appended[f] -= refund
+		s.total -= refund
 	}
+}
+
+// TotalBytes returns the sum that Take has counted since the last Reset.
+func (s *EntryShares) TotalBytes() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total
 }
 
 // IsExceeded reports whether Take has failed since the last Reset.
@@ -49,5 +60,5 @@ func (s *EntryShares) IsExceeded() bool {
 func (s *EntryShares) Reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.appended, s.exceeded = nil, false
+	s.appended, s.total, s.exceeded = nil, 0, false
 }

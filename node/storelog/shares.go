@@ -15,6 +15,8 @@ import (
 const (
 	// minShareBytes is the share of a flow in a store without free memory: enough for about 2,000 logouts.
 	minShareBytes = 256 << 10
+	// unsharedReserves are in no share: one for the next snapshot, and one so that the store is not full meanwhile.
+	unsharedReserves = 2
 	// stagedPart of the store's memory is for one large command from each server.
 	stagedPart = 32
 )
@@ -34,15 +36,16 @@ func (l *Log) checkStagedSize(c *fsmpb.Command) error {
 	return nil
 }
 
-// shareBytes returns the share of each flow, if the store has a memory limit. The share shrinks with the free memory,
-// as in fairqueue.MayTakeSlot. A flow that writes through all servers leaves more than half of that memory for the next
-// snapshot and for other flows.
+// shareBytes returns the share of each flow, if the store has a memory limit. It is what all flows have left of this
+// server's part of the free memory, as in fairqueue.MayTakeSlot. One flow thus takes at most half of that part, and two
+// take a third each, even before the store has measured their writes.
 func (l *Log) shareBytes() (share int64, limited bool) {
 	h, free := l.known.Load(), l.store.FreeBytes()
 	if h == nil || free == Unlimited {
 		return 0, false
 	}
-	return max(minShareBytes, (free-reserveBytes(h))/int64(2*max(1, len(h.Servers)))), true
+	ofServer := (free - unsharedReserves*reserveBytes(h)) / int64(max(1, len(h.Servers)))
+	return max(minShareBytes, ofServer-l.shares.TotalBytes()), true
 }
 
 // TakeShare implements core.Log.

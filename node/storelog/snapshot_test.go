@@ -13,6 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -172,6 +173,28 @@ func TestCapacity_OneCallerLeavesRoomForOthers(t *testing.T) {
 	}
 	for range 80 {
 		testutil.Eventually(t, "a snapshot to renew the share", write)
+	}
+}
+
+// unmeasuredStore reports the free memory of a measurement that preceded all writes.
+type unmeasuredStore struct{ storelog.Store }
+
+func (s unmeasuredStore) FreeBytes() int64 { return s.CapacityBytes() }
+
+func TestCapacity_FlowsLeaveRoomBetweenMeasurements(t *testing.T) {
+	t.Parallel()
+	const limit = 12 << 20
+	store := newMemory()
+	store.SetLimit(limit)
+	a := start(t, unmeasuredStore{store}, nil)
+	var taken int64
+	for _, application := range []string{"shop", "blog", "wiki"} {
+		for a.TakeShare(batching.ApplicationFlow(application), 1<<10) {
+			taken += 1 << 10
+		}
+	}
+	if taken < limit/4 || taken > limit {
+		t.Errorf("three flows got %d bytes, want between a quarter and all of %d", taken, limit)
 	}
 }
 
