@@ -188,13 +188,13 @@ func TestCapacity_FlowsLeaveRoomBetweenMeasurements(t *testing.T) {
 	store.SetLimit(limit)
 	a := start(t, unmeasuredStore{store}, nil)
 	var taken int64
-	for _, application := range []string{"shop", "blog", "wiki"} {
+	for _, application := range []string{"shop", "blog", "wiki", "mail"} {
 		for a.TakeShare(batching.ApplicationFlow(application), 1<<10) {
 			taken += 1 << 10
 		}
 	}
 	if taken < limit/4 || taken > limit {
-		t.Errorf("three flows got %d bytes, want between a quarter and all of %d", taken, limit)
+		t.Errorf("four flows got %d bytes, want between a quarter and all of %d", taken, limit)
 	}
 }
 
