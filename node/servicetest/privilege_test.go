@@ -95,13 +95,16 @@ func TestService_RevokesByIdentityOnlyWhatItCouldHaveCreated(t *testing.T) {
 	if _, err := s.PutPolicy(ctx, byOperator, "shop", policy); err != nil {
 		t.Fatal(err)
 	}
-	outOfReach := map[string]contract.Call{
-		"provider's user": f.callOf(s.Login(ctx, f.from, session.Login{
+	loginAtProvider := func(roles ...session.Role) contract.Call {
+		grant := session.ProviderGrant{Roles: roles, ValidFor: time.Hour}
+		return f.callOf(s.Login(ctx, f.from, session.Login{
 			User: "corp.ada", Identity: &identity,
-			Provider: &session.ProviderLogin{
-				ProviderGrant: session.ProviderGrant{ValidFor: time.Hour}, RevalidateIn: time.Hour,
-			},
-		})),
+			Provider: &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: time.Hour},
+		}))
+	}
+	outOfReach := map[string]contract.Call{
+		"provider's user":  loginAtProvider(),
+		"provider's admin": loginAtProvider(session.RoleAdmin),
 		"other policy": f.callOf(s.Login(ctx, byOperator,
 			session.Login{User: "ada", Trusted: true, Policy: "shop", Identity: &identity})),
 	}
