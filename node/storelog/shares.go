@@ -68,7 +68,8 @@ func (l *Log) takeShareFor(c *fsmpb.Command) error {
 }
 
 // takeShares counts c towards the share of its flow. A service can log in any number of users, so the users of one
-// policy's services have one share together, and each of them half of it.
+// policy's services have one share together, and each of them half of it. Their bytes count twice towards the total,
+// which errs towards an earlier snapshot.
 func (l *Log) takeShares(c *fsmpb.Command, share int64) bool {
 	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
 	var policy string
