@@ -33,6 +33,9 @@ type object = map[string]any
 func startProtocolCluster(t *testing.T, n int, change func(p *session.Policy)) *protocolCluster {
 	t.Helper()
 	c := &protocolCluster{testCluster: startCluster(t, n, func(_ int, config *node.Config) {
+		// One user's password checks run one at a time, and a wait above a quarter of this timeout is shed. A burst of
+		// 200 logins takes half a minute on a busy machine with the race detector.
+		config.RequestTimeout = 10 * waitTimeout
 		for _, name := range []string{contract.PresetFairCom, contract.PresetNetX} {
 			p, _ := contract.Preset(name)
 			if change != nil {
