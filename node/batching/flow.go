@@ -103,10 +103,13 @@ func CallerKeyHash(c *fsmpb.Command) []byte {
 }
 
 func isLoginStep(c *fsmpb.Command) bool {
-	switch c.Kind.(type) {
+	switch kind := c.Kind.(type) {
 	case *fsmpb.Command_TakeAttempt, *fsmpb.Command_RefundAttempt, *fsmpb.Command_UseChallenge,
 		*fsmpb.Command_CreateSession:
 		return true
+	case *fsmpb.Command_PutSecondFactors:
+		reason := kind.PutSecondFactors.GetReason()
+		return reason == fsmpb.PutSecondFactors_REASON_USED || reason == fsmpb.PutSecondFactors_REASON_RECOVERY_CODE_USED
 	}
 	return false
 }

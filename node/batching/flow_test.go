@@ -34,8 +34,10 @@ func TestFlowOf_LoginsDoNotShareGroupWithOtherRequests(t *testing.T) {
 	m := fsm.New(fsm.Options{})
 	patch := &fsmpb.Command{Kind: &fsmpb.Command_PatchAttributes{PatchAttributes: &fsmpb.PatchAttributes{}}}
 	service := &fsmpb.Caller{KeyHash: []byte("service")}
+	usedCode := &fsmpb.PutSecondFactors{Reason: fsmpb.PutSecondFactors_REASON_USED}
 	for _, c := range []*fsmpb.Command{
 		{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: &fsmpb.TakeAttempt{}}},
+		{Kind: &fsmpb.Command_PutSecondFactors{PutSecondFactors: usedCode}},
 		{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{User: "ann"}}},
 		{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{User: "ann", Caller: service}}},
 	} {
