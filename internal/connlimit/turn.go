@@ -1,7 +1,9 @@
 package connlimit
 
 import (
+	"math/bits"
 	"net"
+	"strconv"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -27,11 +29,16 @@ func newTurns(perSlice int) *fairqueue.Turns { return fairqueue.NewTurns(perSlic
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
 func (c *Conn) awaitTurn(turns *fairqueue.Turns) error {
-	if turns.Take(c.ctx, *c.flow.Load(), c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
+	if turns.TakeAsMember(c.ctx, *c.flow.Load(), c.sizeClass(), c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil
 }
+
+// sizeClass returns the member within its flow for which a connection waits: the power of two of its pending input.
+// All clients of a proxy have one flow, and so do its health checks. Those are shorter than any request that it
+// forwards, so they do not wait behind a flood.
+func (c *Conn) sizeClass() string { return strconv.Itoa(bits.Len64(uint64(c.received.Load()))) }
 
 func (k subnetKey) flow() string {
 	if k.trusted {
