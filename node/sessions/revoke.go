@@ -14,7 +14,8 @@ import (
 
 // RevokeSessions revokes the sessions that ListSessions would return for f at one read index, and also the site
 // keys if f names only a user. Those of other users require contract.ScopeRevoke. It revokes in batches and returns
-// their count when all are done. A failure after the first batch is reported by ErrPartlyRevoked.
+// their count when all are done. A failure after the first batch is reported by ErrPartlyRevoked. If f names only a
+// user, who has more than maxUserRevokesByID sessions, it acts as RevokeUserSessions.
 func (s *RevocationService) RevokeSessions(
 	ctx context.Context, c contract.Call, f session.Filter,
 ) (session.RevokeResult, error) {
@@ -31,11 +32,15 @@ func (s *RevocationService) RevokeSessions(
 	if err := s.authorizer.TouchCaller(ctx, p); err != nil {
 		return session.RevokeResult{}, err
 	}
+	namesOnlyUser := f.User != "" && f == (session.Filter{User: f.User})
+	if user, _ := s.fsm.User(f.User); namesOnlyUser && user.Sessions > maxUserRevokesByID {
+		return s.revokeInOneEntry(ctx, &fsmpb.RevokeUserSessions{User: f.User, Caller: p.CallerOrOwner(contract.ScopeRevoke)})
+	}
 	ids, own, err := s.selectIDs(ctx, f, p.Session().ID, func(fsm.SessionRecord) bool { return true })
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	if f.User != "" && f == (session.Filter{User: f.User}) {
+	if namesOnlyUser {
 		keys, _, err := s.selectIDs(ctx, session.Filter{User: f.User, Permanent: true}, session.ID{}, isSiteKey)
 		if err != nil {
 			return session.RevokeResult{}, err
@@ -104,10 +109,14 @@ func (s *RevocationService) RevokeUserSessions(
 			return session.RevokeResult{}, err
 		}
 	}
-	result, index, err := s.core.Submit(
-		ctx,
-		&fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{RevokeUserSessions: revoke}},
-	)
+	return s.revokeInOneEntry(ctx, revoke)
+}
+
+func (s *RevocationService) revokeInOneEntry(
+	ctx context.Context, revoke *fsmpb.RevokeUserSessions,
+) (session.RevokeResult, error) {
+	command := &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{RevokeUserSessions: revoke}}
+	result, index, err := s.core.Submit(ctx, command)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}

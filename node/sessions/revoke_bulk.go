@@ -19,6 +19,9 @@ const (
 	revokeBatchSize = fsm.MaxRevokeIDs
 	// maxConcurrentRevokes is high enough to fill log entries and low enough to leave capacity for other writes.
 	maxConcurrentRevokes = 32
+	// maxUserRevokesByID is the number of sessions above which a filter for one user revokes them in one log entry. An
+	// application can give a user more sessions than can be revoked by id within the request timeout.
+	maxUserRevokesByID = 10_000
 	// revokePageSize is the number of sessions collected per lock acquisition.
 	revokePageSize = session.MaxPageSize
 )

@@ -3,6 +3,7 @@ package sessions_test
 import (
 	"context"
 	"errors"
+	"strconv"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -11,6 +12,32 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
+
+func TestRevokeSessions_ManyOfOneUserNeedOneEntry(t *testing.T) {
+	t.Parallel()
+	const stored = 10_001
+	s := nodetest.New(t, nodetest.Options{})
+	key := s.AddUser(t, "ada", "ada-password")
+	shop, err := s.CreateApplication(t.Context(), contract.Call{Operator: true},
+		session.Application{Name: "shop", Framework: "express", Realm: session.ClusterRealm})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range stored {
+		nodetest.SaveSession(t, s, shop.Key, strconv.Itoa(i), "ada")
+	}
+	before := s.Log.AppliedIndex()
+	got, err := s.RevokeSessions(t.Context(), contract.Call{Key: key}, session.Filter{User: "ada"})
+	if err != nil || got.Count != stored+1 {
+		t.Fatalf("got %d and %v, want %d revoked sessions", got.Count, err, stored+1)
+	}
+	if _, err := s.Check(t.Context(), contract.Call{Key: key}); session.CodeOf(err) != session.CodeUnauthenticated {
+		t.Errorf("the caller's own session: got %v, want it revoked", err)
+	}
+	if entries := s.Log.AppliedIndex() - before; entries != 1 {
+		t.Errorf("the revocation took %d entries, want 1", entries)
+	}
+}
 
 // A bulk revocation takes several commands. When the quorum is lost, some are applied, some may be, and others were
 // never sent. The error must not claim that nothing was changed.
