@@ -23,6 +23,10 @@ func (k *authenticatedApp) admit(ctx context.Context, t contract.Transaction) er
 	if !slices.ContainsFunc(t.Commands, usesApplicationShare) {
 		return nil
 	}
+	return k.admitWrite(ctx)
+}
+
+func (k *authenticatedApp) admitWrite(ctx context.Context) error {
 	return k.service.log.Admit(ctx, batching.ApplicationFlow(k.name))
 }
 
@@ -39,7 +43,7 @@ func (k *authenticatedApp) acquireSlot(
 	if err != nil || !fsm.MayWrite(tx) || batching.OnlyDeletes(tx) {
 		return release, err
 	}
-	if err := k.service.log.Admit(ctx, batching.ApplicationFlow(k.name)); err != nil {
+	if err := k.admitWrite(ctx); err != nil {
 		release()
 		return nil, err
 	}

@@ -255,6 +255,9 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]cont
 	if err := c.service.core.CheckNotMigrating(); err != nil {
 		return nil, err
 	}
+	if err := c.admitWrite(ctx); err != nil { // before the operations are built
+		return nil, err
+	}
 	watches, ops := make([]contract.WatchedKey, len(keys)), make([]*fsmpb.Operation, len(keys))
 	for i, key := range keys {
 		watches[i] = contract.WatchedKey{DB: db, Key: key}
