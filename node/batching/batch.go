@@ -17,21 +17,19 @@ type Batch struct {
 	interrupted bool
 }
 
-// batchPart is the cost of one group's commands in a batch.
+// batchPart is the load of one group's commands in a batch.
 type batchPart struct {
 	group string
-	cost  time.Duration
-	work  time.Duration // the part of cost that the callers have declared
+	load  Load
 }
 
 func (b *Batch) add(p *pendingCommand) {
 	b.commands = append(b.commands, p)
 	if i := b.indexOf(p.flow.Group); i >= 0 {
-		b.groups[i].cost += p.load().Cost()
-		b.groups[i].work += p.work
+		b.groups[i].load = b.groups[i].load.Add(p.load())
 		return
 	}
-	b.groups = append(b.groups, batchPart{group: p.flow.Group, cost: p.load().Cost(), work: p.work})
+	b.groups = append(b.groups, batchPart{group: p.flow.Group, load: p.load()})
 }
 
 func (b *Batch) indexOf(group string) int {
@@ -40,28 +38,29 @@ func (b *Batch) indexOf(group string) int {
 
 func (b *Batch) cost() (total time.Duration) {
 	for _, part := range b.groups {
-		total += part.cost
+		total += part.load.Cost()
 	}
 	return total
 }
 
 func (b *Batch) costOf(group string) time.Duration {
 	if i := b.indexOf(group); i >= 0 {
-		return b.groups[i].cost
+		return b.groups[i].load.Cost()
 	}
 	return 0
 }
 
 // Group returns the group of flows that has the largest part in the batch. The leader charges the batch to it.
 func (b *Batch) Group() string {
-	return slices.MaxFunc(b.groups, func(x, y batchPart) int { return cmp.Compare(x.cost, y.cost) }).group
+	byCost := func(x, y batchPart) int { return cmp.Compare(x.load.Cost(), y.load.Cost()) }
+	return slices.MaxFunc(b.groups, byCost).group
 }
 
-// WorkByGroup iterates over the groups of flows in the batch, with their declared work.
-func (b *Batch) WorkByGroup() iter.Seq2[string, time.Duration] {
-	return func(yield func(string, time.Duration) bool) {
+// LoadByGroup iterates over the groups of flows in the batch, with the load of their commands.
+func (b *Batch) LoadByGroup() iter.Seq2[string, Load] {
+	return func(yield func(string, Load) bool) {
 		for _, part := range b.groups {
-			if !yield(part.group, part.work) {
+			if !yield(part.group, part.load) {
 				return
 			}
 		}

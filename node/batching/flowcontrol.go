@@ -9,9 +9,9 @@ import (
 const (
 	// flowWindowWork is the declared work after which a group of flows waits until the replicas have applied it.
 	flowWindowWork = 50 * time.Millisecond
-	// maxFlowSlowdown limits how far the replicas slow a group down: a window lasts at most this many times its work.
+	// MaxFlowSlowdown limits how far the replicas slow a group down: a window lasts at most this many times its work.
 	// So a group whose window takes a second or more to fill never waits, whatever happens to a replica.
-	maxFlowSlowdown = 20
+	MaxFlowSlowdown = 20
 	// flowHoldsPerRequest is how many of the longest holds fit into the request timeout. With Raft, a held batch is
 	// already sent, and each node can have one waiting.
 	flowHoldsPerRequest = 5
@@ -56,9 +56,12 @@ func (f *FlowControl) Charge(
 		return
 	}
 	delete(f.windows, group)
-	remaining := window.work*maxFlowSlowdown - now.Sub(window.opened)
+	remaining := window.work*MaxFlowSlowdown - now.Sub(window.opened)
 	if remaining <= 0 {
 		return
+	}
+	if excess := remaining - f.maxHold; excess > 0 { // the hold is too short for this work, so the next one comes sooner
+		f.windows[group] = flowWindow{opened: now.Add(f.maxHold), work: min(excess/MaxFlowSlowdown, flowWindowWork)}
 	}
 	release := f.hold(group)
 	f.holds.Go(func() {

@@ -116,7 +116,7 @@ func (s *scheduler) startBatch() *Batch {
 	s.batches++
 	for _, part := range b.groups {
 		flight := s.inFlight[part.group]
-		s.inFlight[part.group] = groupFlight{batches: flight.batches + 1, cost: flight.cost + part.cost}
+		s.inFlight[part.group] = groupFlight{batches: flight.batches + 1, cost: flight.cost + part.load.Cost()}
 	}
 	return b
 }
@@ -129,7 +129,7 @@ func (s *scheduler) finishBatch(b *Batch) {
 	s.batches--
 	for _, part := range b.groups {
 		if flight := s.inFlight[part.group]; flight.batches > 1 {
-			s.inFlight[part.group] = groupFlight{batches: flight.batches - 1, cost: flight.cost - part.cost}
+			s.inFlight[part.group] = groupFlight{batches: flight.batches - 1, cost: flight.cost - part.load.Cost()}
 		} else {
 			delete(s.inFlight, part.group)
 		}

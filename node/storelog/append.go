@@ -56,7 +56,7 @@ func (l *Log) deliverBatch(b *batching.Batch) {
 		case l.ctx.Err() != nil:
 			b.Fail(contract.ErrStopping())
 			return
-		case session.CodeOf(err) == session.CodeOverloaded:
+		case session.CodeOf(err) == session.CodeOverloaded && !l.store.IsThrottled():
 			b.Fail(err) // the store is full: waiting does not help
 			return
 		case !b.HasWaiters():

@@ -2,6 +2,7 @@ package storelog
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -22,6 +23,20 @@ func (c *claim) create(ctx context.Context) error {
 	return err
 }
 
+// createOrRenew gives this server's record a new version, which keeps awaitAbsence from deleting it.
+func (c *claim) createOrRenew(ctx context.Context) {
+	if c.isHeld() {
+		version, err := c.store.Put(ctx, c.name, []byte{1}, c.version, IgnoreMemoryLimit)
+		if err == nil {
+			c.version = version
+		}
+		if !errors.Is(err, ErrChanged) {
+			return
+		}
+	}
+	_ = c.create(ctx) // fails while another server's record exists
+}
+
 func (c *claim) isHeld() bool { return c.version != "" }
 
 // release deletes this server's record, if it has one.
@@ -32,14 +47,14 @@ func (c *claim) release(ctx context.Context) {
 	}
 }
 
-// awaitAbsence waits until the record does not exist, or ctx is done. After limit, it deletes the record, because its
-// server may have failed.
+// awaitAbsence waits until the record does not exist, or ctx is done. After limit, it deletes a record that has not
+// changed meanwhile, because its server may have failed.
 func (c *claim) awaitAbsence(ctx context.Context, limit, poll time.Duration) {
 	first := c.read(ctx)
 	deadline := time.Now().Add(limit)
 	for current := first; current != ""; current = c.read(ctx) {
 		if time.Now().After(deadline) {
-			_ = c.store.Delete(ctx, c.name, first) // fails if it is a later claim
+			_ = c.store.Delete(ctx, c.name, first) // fails if it is a later or renewed claim
 			return
 		}
 		sleep(ctx, poll)

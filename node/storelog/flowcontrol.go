@@ -15,7 +15,7 @@ const (
 	// lagAfter is how long a catch-up applies entries before it creates the record. Reading them does not count, or a
 	// distant store would get two more writes for most catch-ups.
 	lagAfter = 20 * time.Millisecond
-	// lagRetry is the time in apply between two attempts to create the record.
+	// lagRetry is the time in apply between two attempts to create or renew the record.
 	lagRetry = 100 * time.Millisecond
 	// lagPoll is how often a writer reads the record while it waits.
 	lagPoll = 10 * time.Millisecond
@@ -34,10 +34,10 @@ func newLagReporter(store Store) *lagReporter {
 	return &lagReporter{claim: claim{store: store, name: lagName}, reportAfter: lagAfter}
 }
 
-// apply calls applyEntry, and first creates the record if the earlier entries have taken too long.
+// apply calls applyEntry, and first creates or renews the record if the earlier entries have taken too long.
 func (r *lagReporter) apply(ctx context.Context, applyEntry func() error) error {
 	if r.applied >= r.reportAfter {
-		_ = r.claim.create(ctx) // fails while any server's record exists
+		r.claim.createOrRenew(ctx)
 		r.reportAfter = r.applied + lagRetry
 	}
 	began := time.Now()
@@ -54,18 +54,31 @@ func (r *lagReporter) finish(ctx context.Context) {
 	}
 }
 
-// chargeFlows follows the delivery of a batch.
+// chargeFlows follows the delivery of a batch. A group can write through all servers at once, and a lagging server must
+// apply the sum. So each server charges the work as if all of them had added it.
 func (l *Log) chargeFlows(b *batching.Batch) {
-	for group, work := range b.WorkByGroup() {
-		l.flowControl.Charge(l.ctx, group, work, l.awaitNoLag)
+	servers := time.Duration(l.known.Load().serverCount())
+	for group, load := range b.LoadByGroup() {
+		work := load.Work + l.throttledWork(load.Bytes)
+		l.flowControl.Charge(l.ctx, group, servers*work, l.awaitCapacity)
 	}
 }
 
-// awaitNoLag deletes a record that outlasts the hold. A server that still lags creates it again.
+// awaitCapacity returns when the store and all servers can take more writes, or at the end of the hold.
+func (l *Log) awaitCapacity(hold context.Context) {
+	began := time.Now()
+	for l.store.IsThrottled() && hold.Err() == nil {
+		sleep(hold, lagPoll)
+	}
+	if hold.Err() == nil { // otherwise a record that has just been created would be deleted
+		l.awaitNoLag(hold)
+	}
+	l.metrics.flowControlSeconds.Add(time.Since(began).Seconds())
+}
+
+// awaitNoLag deletes a record that outlasts the hold without being renewed.
 func (l *Log) awaitNoLag(hold context.Context) {
 	deadline, _ := hold.Deadline()
 	lag := claim{store: l.store, name: lagName}
-	began := time.Now()
 	lag.awaitAbsence(l.ctx, time.Until(deadline), lagPoll)
-	l.metrics.flowControlSeconds.Add(time.Since(began).Seconds())
 }

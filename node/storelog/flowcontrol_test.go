@@ -3,6 +3,7 @@ package storelog_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,6 +52,36 @@ func TestFlowControl_ExpensiveWritesWaitForLaggingServer(t *testing.T) {
 		reader.Wait()
 		if longestRead > time.Second || written < 500 {
 			t.Errorf("during %d writes, a read at the slow server took %v of simulated time", written, longestRead)
+		}
+	})
+}
+
+func TestFlowControl_ServersShareOneMinimumRate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const period, wantWrites = time.Minute, 300 // 5 % of the time, in writes of 10 ms
+		store := memory.New(time.Now)
+		servers := []*serverRecord{start(t, store, nil), start(t, store, nil), start(t, store, nil)}
+		servers[0].submit(t, policy("web"))
+		slow := newServer(t, store, func(c *storelog.Config) { c.RequestTimeout = time.Hour })
+		slow.confirm(t)
+		for i := range period / time.Second * 10 { // a backlog for the whole period
+			servers[0].submit(t, login(named("earlier", int(i)), "web"))
+		}
+		slow.applyTime = 110 * time.Millisecond
+		var catchUp, writers sync.WaitGroup
+		catchUp.Go(func() { slow.confirm(t) })
+		time.Sleep(time.Second)
+		var written atomic.Int64
+		for _, s := range servers {
+			writers.Go(func() { written.Add(int64(s.writeExpensively(t, period))) })
+			time.Sleep(300 * time.Millisecond) // so that their holds end at different times
+		}
+		writers.Wait()
+		catchUp.Wait()
+		slow.applyTime = 0
+		if got := written.Load(); got < wantWrites*9/10 || got > wantWrites*11/10 {
+			t.Errorf("got %d writes, want about %d", got, wantWrites)
 		}
 	})
 }

@@ -209,8 +209,8 @@ func (l *Log) Close(ctx context.Context) error {
 func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbox.Admit(ctx, f) }
 
 // Submit appends a command and waits for its result and the index of its entry. Errors: see batching.CommandOutbox,
-// with CodeUnavailable instead of CodeNoQuorum. CodeOverloaded also means that the store is full, or that the command's
-// flow has used its share of it.
+// with CodeUnavailable instead of CodeNoQuorum. CodeOverloaded also means that the store is full or throttled, or that
+// the command's flow has used its share of it.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	if l.isStoreFull() && batching.CanGrowStoredData(c, l.machine) {
 		return nil, 0, errStoreFull()
@@ -244,6 +244,9 @@ func (l *Log) asStoreError(err error) error {
 	}
 	if cause := l.Ready(); cause != nil {
 		return cause
+	}
+	if l.store.IsThrottled() {
+		return errStoreThrottled()
 	}
 	return &session.Error{
 		Code: session.CodeUnavailable, RetryAfter: time.Second,

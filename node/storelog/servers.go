@@ -92,3 +92,11 @@ func (l *Log) RemoveMember(context.Context, string) error { return errMembership
 
 // TransferLeadership returns CodeConflict: there is no leader.
 func (l *Log) TransferLeadership(context.Context, string) error { return errMembershipUnsupported() }
+
+// serverCount returns the number of servers that share the log, at least 1. h may be nil.
+func (h *logHead) serverCount() int {
+	if h == nil {
+		return 1
+	}
+	return max(1, len(h.Servers))
+}

@@ -29,7 +29,7 @@ func (l *Log) checkStagedSize(c *fsmpb.Command) error {
 	if h == nil || total == 0 || batching.FlowOf(c, l.machine).IsCluster() {
 		return nil
 	}
-	if limit := l.store.CapacityBytes() / int64(stagedPart*max(1, len(h.Servers))); total > limit {
+	if limit := l.store.CapacityBytes() / int64(stagedPart*h.serverCount()); total > limit {
 		return session.TooLarge("", "the write has %d bytes, and the store's memory limit allows at most %d; "+
 			"write less at once, or raise that limit", total, limit)
 	}
@@ -44,7 +44,7 @@ func (l *Log) shareBytes() (share int64, limited bool) {
 	if h == nil || free == Unlimited {
 		return 0, false
 	}
-	ofServer := (free - unsharedReserves*reserveBytes(h)) / int64(max(1, len(h.Servers)))
+	ofServer := (free - unsharedReserves*reserveBytes(h)) / int64(h.serverCount())
 	return max(minShareBytes, ofServer-l.shares.TotalBytes()), true
 }
 

@@ -148,6 +148,7 @@ func (w *snapshotPartWriter) flush() error {
 	if len(w.part) == 0 {
 		return nil
 	}
+	pauseIfThrottled(w.ctx, w.store, int64(len(w.part)))
 	name := snapshotPartName(w.ref.ID, w.ref.Parts)
 	if _, err := w.store.Put(w.ctx, name, w.part, "", IgnoreMemoryLimit); err != nil {
 		return err

@@ -46,6 +46,9 @@ type Store interface {
 	FreeBytes() int64
 	// CapacityBytes returns the memory limit of the store as it was last seen, or Unlimited. It does not block.
 	CapacityBytes() int64
+	// IsThrottled reports whether the store has just rejected a request because its throughput is limited, even if a retry
+	// has succeeded. It does not block.
+	IsThrottled() bool
 }
 
 // Record is one record as it was read.

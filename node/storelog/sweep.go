@@ -47,6 +47,7 @@ func (l *Log) deleteObsoleteRecords(ctx context.Context, old snapshotRef) error 
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		pauseIfThrottled(ctx, l.store, e.bytes)
 		_ = l.store.Delete(ctx, entryRecordName(e.id), e.version, published) // the rest is left to the sweep
 	}
 	if old.ID != "" && old.ID != h.Snapshot.ID && old.ID != h.Previous.ID {
@@ -63,6 +64,7 @@ func (l *Log) deleteSnapshotParts(ctx context.Context, ref snapshotRef, options 
 			return // the rest is left to the sweep
 		}
 		if records[0].Version != "" {
+			pauseIfThrottled(ctx, l.store, int64(len(records[0].Value)))
 			_ = l.store.Delete(ctx, part.Name, records[0].Version, options...)
 		}
 	}

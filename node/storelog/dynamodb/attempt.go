@@ -77,6 +77,7 @@ func (s *Store) sendOnce(ctx context.Context, request func(context.Context) erro
 		&httptrace.ClientTrace{WroteHeaderField: func(string, []string) { wrote.Store(true) }},
 	)
 	err = request(ctx)
+	s.throttling.observe(err)
 	return wrote.Load(), err
 }
 
@@ -107,15 +108,13 @@ func classifyError(err error, sent bool) *attempt.StoreError {
 // classifyAPIError classifies an error response. clientError means that its HTTP status is below 500.
 func classifyAPIError(api smithy.APIError, clientError bool) *attempt.StoreError {
 	f := &attempt.StoreError{Code: session.CodeUnavailable, NotDone: true, Cause: api}
-	switch api.ErrorCode() {
-	case "ProvisionedThroughputExceededException",
-		"ThrottlingException",
-		"Throttling",
-		"RequestLimitExceeded",
-		"LimitExceededException":
+	if isThrottlingError(api) {
 		f.Code = session.CodeOverloaded
 		f.Message = "DynamoDB throttles this table: it needs more capacity"
 		f.Retryable = true
+		return f
+	}
+	switch api.ErrorCode() {
 	case "ResourceNotFoundException":
 		f.Message = "the DynamoDB table does not exist or is being created: create it with hydrastore backend create-table"
 	case "AccessDeniedException",

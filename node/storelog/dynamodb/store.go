@@ -41,6 +41,7 @@ type Store struct {
 	closeIdle  func() // closes idle connections
 	clock      clockSkewMonitor
 	health     tableHealth
+	throttling throttlingMonitor
 	stop       context.CancelFunc
 	background sync.WaitGroup
 	closing    sync.Once

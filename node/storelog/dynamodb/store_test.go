@@ -2,6 +2,7 @@ package dynamodb_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -185,6 +186,22 @@ func TestStore_ClassifiesErrors(t *testing.T) {
 	}
 	_, err := s.Put(t.Context(), "big", make([]byte, storelog.MaxValueBytes+1), "")
 	wantCode(t, "too large", err, session.CodeTooLarge)
+}
+
+func TestStore_IsThrottledAfterSuccessfulRetry(t *testing.T) {
+	t.Parallel()
+	y, s, _ := openWithProxy(t)
+	y.inject("PutItem", reject(500, "InternalServerError"))
+	put(t, s, "first", "v", "")
+	if s.IsThrottled() {
+		t.Error("a server's fault counts as throttling")
+	}
+	testutil.Eventually(t, "a retried write to leave the store throttled", func() bool { // a slow machine can miss it
+		y.inject("PutItem", reject(400, "ThrottlingException"))
+		put(t, s, rand.Text(), "v", "")
+		return s.IsThrottled()
+	})
+	testutil.Eventually(t, "the throttling to end", func() bool { return !s.IsThrottled() })
 }
 
 // While DynamoDB is down, every call fails quickly with a definite error and Ready fails. The store recovers

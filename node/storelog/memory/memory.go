@@ -74,6 +74,9 @@ func (s *Store) CapacityBytes() int64 {
 	return cmp.Or(s.limit, storelog.Unlimited)
 }
 
+// IsThrottled implements storelog.Store.
+func (s *Store) IsThrottled() bool { return false }
+
 func (s *Store) freeBytesLocked() int64 {
 	if s.limit == 0 {
 		return storelog.Unlimited

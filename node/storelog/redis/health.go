@@ -51,6 +51,9 @@ func (s *Store) Ready() error {
 // otherwise storelog.Unlimited.
 func (s *Store) FreeBytes() int64 { return s.health.freeBytes.Load() }
 
+// IsThrottled implements storelog.Store. Redis does not limit its throughput.
+func (s *Store) IsThrottled() bool { return false }
+
 // CapacityBytes implements storelog.Store. If Redis denies INFO, it is storelog.Unlimited.
 func (s *Store) CapacityBytes() int64 { return cmp.Or(s.health.maxMemory.Load(), storelog.Unlimited) }
 

@@ -1,0 +1,95 @@
+package storelog_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// throttlingStore limits the bytes that are written in a second. A write counts at least 1 kB, as in DynamoDB.
+type throttlingStore struct {
+	storelog.Store
+	bytes       *rate.Limiter
+	throttledAt atomic.Pointer[time.Time]
+}
+
+func newThrottlingStore(bytesPerSecond int) *throttlingStore {
+	return &throttlingStore{Store: memory.New(time.Now), bytes: rate.NewLimiter(rate.Limit(bytesPerSecond), bytesPerSecond)}
+}
+
+func (s *throttlingStore) IsThrottled() bool {
+	at := s.throttledAt.Load()
+	return at != nil && time.Since(*at) < time.Second
+}
+
+func (s *throttlingStore) take(bytes int) error {
+	if s.bytes.AllowN(time.Now(), max(bytes, 1000)) {
+		return nil
+	}
+	s.throttledAt.Store(new(time.Now()))
+	return &session.Error{Code: session.CodeOverloaded, Message: "throttled"}
+}
+
+func (s *throttlingStore) Put(
+	ctx context.Context, name string, value []byte, expected string, o ...storelog.WriteOption,
+) (string, error) {
+	if err := s.take(len(value)); err != nil {
+		return "", err
+	}
+	return s.Store.Put(ctx, name, value, expected, o...)
+}
+
+func TestThrottling_SlowsDownOnlyLargeWrites(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := start(t, newThrottlingStore(2_000_000), nil)
+		s.submit(t, policy("web"))
+		end := time.Now().Add(10 * time.Second)
+		var flood sync.WaitGroup
+		flood.Go(func() {
+			large := login("eve", "web")
+			large.GetCreateSession().UserAgent = strings.Repeat("x", 150_000)
+			for ; time.Now().Before(end); time.Sleep(time.Millisecond) {
+				_, _, _ = s.Submit(t.Context(), large)
+			}
+		})
+		logout := &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{}}}
+		logouts := 0
+		for ; time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+			if _, _, err := s.Submit(t.Context(), logout); err != nil && session.CodeOf(err) != session.CodeInvalid {
+				t.Errorf("a logout beside the flood: %v", err)
+				break
+			}
+			logouts++
+		}
+		flood.Wait()
+		if logouts < 500 {
+			t.Errorf("got %d logouts in 10 s, want most of 1,000", logouts)
+		}
+	})
+}
+
+func TestThrottling_WriteIsRejectedAtItsDeadline(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := newThrottlingStore(2_000_000)
+		s := start(t, store, nil)
+		store.bytes.SetBurst(0)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, _, err := s.Submit(ctx, policy("web")); session.CodeOf(err) != session.CodeOverloaded || s.knows("web") {
+			t.Errorf("got %v, want overloaded and no effect", err)
+		}
+	})
+}
