@@ -149,7 +149,8 @@ paths:
       description: |
         Revokes exactly the sessions that a list with the same filters would return at one point in time, and responds
         when all are revoked. Requires either at least one filter or `all=true`. A filter that names only a user also
-        revokes that user's site keys.
+        revokes that user's site keys. If that user has more than 10,000 sessions, the request acts as
+        `DELETE /v1/users/{user}/sessions`.
       parameters:
         - $ref: "#/components/parameters/FilterUser"
         - $ref: "#/components/parameters/FilterUserPrefix"
