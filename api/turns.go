@@ -41,8 +41,13 @@ func (t *subnetTurns) countRequest(subnet netip.Addr) (flow string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.requests.Add(subnet)
-	if t.requests.Tier(subnet) == fairqueue.HighestTier && t.authentications.Tier(subnet) == 0 {
+	switch {
+	case t.authentications.Tier(subnet) > 0:
+		return subnet.String()
+	case t.requests.Tier(subnet) == fairqueue.HighestTier:
 		return busySubnetsFlow
+	case t.requests.IsAllocationBusy(subnet): // its flood can send each request from a fresh subnet
+		return "allocation " + clientnet.Allocation(subnet).String()
 	}
 	return subnet.String()
 }

@@ -64,6 +64,36 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 	}
 }
 
+func TestTurns_FreshSubnetsOfOneAllocationGetOneShare(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const busySubnets = 64
+		h := newProxiedFixture(t, func(*api.Config) {})
+		page := request{method: "GET", target: "/v1/sessions"}
+		share := (runtime.GOMAXPROCS(0) + 1) / 2
+		flood := func(i int) request { return page.from(fmt.Sprintf("2001:db8:%x::1", i)) }
+		for i := range busySubnets {
+			h.do(flood(i))
+		}
+		var runnable atomic.Int64
+		idle := make(chan struct{})
+		h.server.SetYield(func() {
+			runnable.Add(1)
+			<-idle
+		})
+		var clients sync.WaitGroup
+		for i := range 3 * share {
+			clients.Go(func() { h.do(flood(busySubnets + i)) })
+		}
+		synctest.Wait()
+		if got := int(runnable.Load()); got != share {
+			t.Errorf("%d requests of the flood are runnable, want %d", got, share)
+		}
+		close(idle)
+		clients.Wait()
+	})
+}
+
 // The node is so busy that no turn ends.
 func TestTurns_FloodFromManySubnetsGetsOneShare(t *testing.T) {
 	t.Parallel()
