@@ -3,7 +3,10 @@ package api
 import (
 	"io"
 	"net/http"
+	"net/netip"
 	"time"
+
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 )
 
 // net/http limits only the bytes of a request's header. Its map takes about 100 bytes for a line of five, so 16 KiB of
@@ -17,18 +20,21 @@ const (
 )
 
 // limitHeaderFields rejects a request with too many header fields, as net/http rejects one with too many bytes: with
-// status 431, and without waiting for its body.
-func limitHeaderFields(next http.Handler) http.Handler {
+// status 431, and without waiting for its body. Behind a proxy, every request first waits for its client's turn.
+func (s *Server) limitHeaderFields(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fields := len(r.Trailer) // net/http makes a map of the names that the field Trailer announces
 		for _, values := range r.Header {
 			fields += len(values)
 		}
 		if fields <= maxHeaderFields {
+			httpx.AwaitClientTurn(r, func() netip.Addr { return s.addresses.ClientAddr(r) })
 			next.ServeHTTP(w, withoutTrailer(r))
 			return
 		}
+		client := s.addresses.ClientAddr(r)
 		r.Header, r.Trailer = http.Header{}, nil // the connection keeps the request until it has closed
+		httpx.AwaitClientTurn(r, func() netip.Addr { return client })
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now())
 		w.Header().Set("Connection", "close")
 		http.Error(w, "431 Request Header Fields Too Large", http.StatusRequestHeaderFieldsTooLarge)

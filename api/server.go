@@ -115,7 +115,7 @@ func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true) // the limits on connections do not bound the work of HTTP/2 frames; see ADR 191
 	return &http.Server{
-		Handler: limitHeaderFields(routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler))),
+		Handler: s.limitHeaderFields(routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler))),
 
 		DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout:            c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -16,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
@@ -61,6 +64,29 @@ func TestTurns_BoundRunnableRequestsOfOneSubnet(t *testing.T) {
 			close(idle)
 			clients.Wait()
 		})
+	}
+}
+
+// forwardingConn is a trusted proxy's connection that always has input.
+type forwardingConn struct{ net.Conn }
+
+func (forwardingConn) RemoteAddr() net.Addr       { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+func (forwardingConn) Read(p []byte) (int, error) { return len(p), nil }
+
+func TestTurns_ProxiedRequestWithLongHeaderTakesClientTurn(t *testing.T) {
+	t.Parallel()
+	h := newProxiedFixture(t, func(*api.Config) {})
+	for _, fields := range []int{1, 300} { // accepted and rejected
+		turns := 0
+		limits := connlimit.Limits{Total: 1, Trusted: func(netip.Addr) bool { return true }, Yield: func() { turns++ }}
+		conn := connlimit.New(limits).Add(forwardingConn{})
+		_, _ = conn.Read(make([]byte, 4096))
+		r := httptest.NewRequestWithContext(httpx.WithLimitedConn(t.Context(), conn), "GET", "/", nil)
+		r.Header["Accept"] = make([]string, fields)
+		h.server.LimitHeaderFields(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
+		if turns != 2 {
+			t.Errorf("%d fields: got %d turns, want one before the header is parsed and one after", fields, turns)
+		}
 	}
 }
 

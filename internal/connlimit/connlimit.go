@@ -41,8 +41,8 @@ type Limits struct {
 	// Add waits meanwhile, so further connections need a Backlog. 0 means no protection.
 	MinAge time.Duration
 	// IdleBytes bounds what connections have received without being in use, such as unfinished headers. While the sum
-	// exceeds IdleBytes times Total, each read evicts the oldest untrusted connection that has more than half of
-	// IdleBytes. 0 means no limit.
+	// exceeds IdleBytes times Total, each read evicts the oldest connection that has more than half of IdleBytes. Such a
+	// connection loses the protection of Trusted. 0 means no limit.
 	IdleBytes int64
 	// TLS says that connections begin with a TLS handshake. Until one is in use or pinned, each read waits for a turn.
 	TLS bool
@@ -66,10 +66,11 @@ type Limiter struct {
 	open     atomic.Int64 // changed under mu
 
 	longTurns, shortTurns *fairqueue.Turns
+	forwardedSlots        *fairqueue.Semaphore // by the subnet of a proxy's client
 	signing               *signingQueue
 
 	mu      sync.Mutex
-	all     list.List // the *Conn values that are untrusted or wait for their client, longest idle first
+	all     list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
 	subnets map[subnetKey]*list.List
 }
 
@@ -89,6 +90,7 @@ func New(limits Limits) *Limiter {
 	return &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
 		longTurns: newTurns(longTurnsPerSlice), shortTurns: newTurns(shortTurnsPerSlice), signing: newSigningQueue(),
+		forwardedSlots: newForwardedSlots(),
 	}
 }
 
@@ -144,6 +146,9 @@ type Conn struct {
 	unpaced   atomic.Int64 // bytes since its last turn; see Limits.PaceInput
 	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
 	slowAt    atomic.Int64 // likewise for the current use
+
+	header   atomic.Pointer[forwardedHeader] // nil unless a proxy's current header has taken a turn
+	deadline readDeadline
 
 	markAgainAt atomic.Int64 // until when MarkAuthenticated has nothing to do, in the format of stalledAt
 
@@ -284,10 +289,22 @@ func (lim *Limiter) moveToBackLocked(c *Conn) {
 	}
 	c.subnet.MoveToBack(c.inSubnet)
 	switch {
+	case c.isProtectedLocked():
+		lim.removeFromAllLocked(c)
 	case c.inAll != nil:
 		lim.all.MoveToBack(c.inAll)
-	case !c.key.trusted || c.waits > 0:
+	default:
 		c.inAll = lim.all.PushBack(c)
+	}
+}
+
+// isProtectedLocked reports whether c is a trusted proxy's, and no client of that proxy can be holding it.
+func (c *Conn) isProtectedLocked() bool { return c.key.trusted && c.waits == 0 && !c.hasLargeInput() }
+
+func (lim *Limiter) removeFromAllLocked(c *Conn) {
+	if c.inAll != nil {
+		lim.all.Remove(c.inAll)
+		c.inAll = nil
 	}
 }
 
@@ -300,10 +317,8 @@ func (lim *Limiter) delistLocked(c *Conn) {
 	if c.subnet.Len() == 0 {
 		delete(lim.subnets, c.key)
 	}
-	if c.inAll != nil {
-		lim.all.Remove(c.inAll)
-	}
-	c.inSubnet, c.inAll = nil, nil
+	c.inSubnet = nil
+	lim.removeFromAllLocked(c)
 }
 
 func (lim *Limiter) removeLocked(c *Conn) {
@@ -358,9 +373,8 @@ func (c *Conn) EndWait() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.waits--
-	if c.waits == 0 && c.key.trusted && c.inAll != nil {
-		c.limiter.all.Remove(c.inAll)
-		c.inAll = nil
+	if c.isProtectedLocked() {
+		c.limiter.removeFromAllLocked(c)
 	}
 }
 

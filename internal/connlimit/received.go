@@ -8,9 +8,13 @@ func (c *Conn) Read(p []byte) (int, error) {
 	case n == 0:
 	case c.inUse.Load() || c.pinned.Load():
 		closed = c.paceInput(n)
-	default:
+	case c.key.trusted: // the bytes count once they can be parsed, so that waiting for a turn evicts no proxy
+		closed = c.awaitTurnForInput(c.received.Load(), n)
 		c.countReceived(int64(n))
-		closed = c.awaitTurnForInput(n)
+	default:
+		earlier := c.received.Load()
+		c.countReceived(int64(n))
+		closed = c.awaitTurnForInput(earlier, n)
 	}
 	if closed != nil {
 		return 0, closed
@@ -20,7 +24,11 @@ func (c *Conn) Read(p []byte) (int, error) {
 
 func (c *Conn) countReceived(bytes int64) {
 	lim := c.limiter
+	wasLarge := c.hasLargeInput()
 	c.received.Add(bytes)
+	if c.key.trusted && !wasLarge && c.hasLargeInput() {
+		c.moveToBack() // which makes it evictable
+	}
 	total := lim.received.Add(bytes)
 	if c.ctx.Err() != nil { // Close may have missed these bytes
 		c.forgetReceived()
@@ -37,13 +45,19 @@ func (c *Conn) countReceived(bytes int64) {
 
 func (c *Conn) forgetReceived() { c.limiter.received.Add(-c.received.Swap(0)) }
 
-// removeOldestLargeInput spares reader, whose request may be complete with the bytes that it has just read. Large means
-// half of Limits.IdleBytes: otherwise a flood could fill the budget with connections that are never evicted.
+// hasLargeInput reports whether c has received more than half of Limits.IdleBytes. With a higher threshold, a flood
+// could fill the budget with connections that are never evicted.
+func (c *Conn) hasLargeInput() bool {
+	limit := c.limiter.limits.IdleBytes
+	return limit > 0 && c.received.Load() > limit/2
+}
+
+// removeOldestLargeInput spares reader, whose request may be complete with the bytes that it has just read.
 func (lim *Limiter) removeOldestLargeInput(reader *Conn) *Conn {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()
 	for e := lim.all.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*Conn); c != reader && c.received.Load() > lim.limits.IdleBytes/2 {
+		if c := e.Value.(*Conn); c != reader && c.hasLargeInput() {
 			lim.removeLocked(c)
 			return c
 		}

@@ -1,9 +1,7 @@
 package connlimit
 
 import (
-	"math/bits"
 	"net"
-	"strconv"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -29,16 +27,15 @@ func newTurns(perSlice int) *fairqueue.Turns { return fairqueue.NewTurns(perSlic
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
 func (c *Conn) awaitTurn(turns *fairqueue.Turns) error {
-	if turns.TakeAsMember(c.ctx, *c.flow.Load(), c.sizeClass(), c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
+	return c.awaitTurnAsMember(turns, c.currentCohort())
+}
+
+func (c *Conn) awaitTurnAsMember(turns *fairqueue.Turns, member string) error {
+	if turns.TakeAsMember(c.ctx, *c.flow.Load(), member, c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil
 }
-
-// sizeClass returns the member within its flow for which a connection waits: the power of two of its pending input.
-// All clients of a proxy have one flow, and so do its health checks. Those are shorter than any request that it
-// forwards, so they do not wait behind a flood.
-func (c *Conn) sizeClass() string { return strconv.Itoa(bits.Len64(uint64(c.received.Load()))) }
 
 func (k subnetKey) flow() string {
 	if k.trusted {
@@ -47,23 +44,26 @@ func (k subnetKey) flow() string {
 	return k.subnet.String()
 }
 
-// awaitTurnForInput waits for the turn that an idle connection needs after it has read n bytes, if any.
-func (c *Conn) awaitTurnForInput(n int) error {
+// awaitTurnForInput waits for the turn that an idle connection needs after it has read n bytes, if any. They follow
+// the earlier bytes of the same request.
+func (c *Conn) awaitTurnForInput(earlier int64, n int) error {
 	lim := c.limiter
 	var turns *fairqueue.Turns
 	inHandshake := lim.limits.TLS && !c.established.Load()
 	switch {
-	case inHandshake || c.received.Load() > shortBytes:
+	case !inHandshake && c.hasRecentLongTurn():
+		return nil
+	case inHandshake || earlier+int64(n) > shortBytes:
 		turns = lim.longTurns
 	case lim.open.Load() > crowd:
 		turns = lim.shortTurns
 	default:
 		return nil
 	}
-	if beginsRequest := c.received.Load() == int64(n); beginsRequest {
+	if earlier == 0 {
 		c.moveToBack() // or the time for which it was idle would have it evicted during the wait
 	}
-	return c.awaitTurn(turns)
+	return c.awaitTurnForHeader(turns)
 }
 
 // paceInput waits for the turn that a connection in use needs after it has read n bytes, if any.
@@ -89,7 +89,7 @@ func (c *Conn) AwaitRequestTurn() { _ = c.awaitTurn(c.limiter.shortTurns) }
 // waits for a turn, because its connection would otherwise compute without ever waiting for the client.
 func (c *Conn) BeginRequest() {
 	if pipelined := c.received.Load() == 0; pipelined {
-		c.AwaitRequestTurn()
+		_ = c.awaitTurnForHeader(c.limiter.shortTurns) // a closed connection fails the request
 	}
 	c.SetInUse(true)
 }

@@ -76,35 +76,6 @@ func TestTurns_AreTakenForShortRequestsOfACrowd(t *testing.T) {
 	}
 }
 
-func TestTurns_HealthCheckPassesFloodOfItsProxy(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const flood, forwardedBytes, healthCheckBytes = 2000, 200, 24
-		busy := make(chan struct{})
-		p := newPort(t, connlimit.Limits{Total: 2 * flood, Yield: func() { <-busy }})
-		var served atomic.Int64
-		send := func(bytes int) {
-			c := p.connect("proxy", "192.0.2.1")
-			go func() {
-				_ = read(c, bytes)
-				served.Add(int64(bytes))
-			}()
-		}
-		for range flood {
-			send(forwardedBytes)
-		}
-		synctest.Wait()
-		send(healthCheckBytes)
-		for synctest.Wait(); served.Load()%forwardedBytes == 0; synctest.Wait() {
-			busy <- struct{}{} // one pass through the run queue, which starts up to 128 requests
-		}
-		if before := served.Load() / forwardedBytes; before > flood/2 {
-			t.Errorf("the health check waited for %d of %d requests", before, flood)
-		}
-		close(busy)
-	})
-}
-
 func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -3,6 +3,7 @@ package httpx
 import (
 	"context"
 	"net/http"
+	"net/netip"
 
 	"github.com/labstack/echo/v4"
 
@@ -30,6 +31,13 @@ func WaitForClient(r *http.Request) (done func()) {
 func AllowLongRequest(r *http.Request) {
 	if conn, ok := r.Context().Value(limitedConnKey{}).(*connlimit.Conn); ok {
 		conn.AllowLongUse()
+	}
+}
+
+// AwaitClientTurn must precede each request's handler; see connlimit.Conn.AwaitClientTurn.
+func AwaitClientTurn(r *http.Request, client func() netip.Addr) {
+	if conn, ok := r.Context().Value(limitedConnKey{}).(*connlimit.Conn); ok {
+		conn.AwaitClientTurn(client)
 	}
 }
 

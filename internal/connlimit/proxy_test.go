@@ -1,0 +1,176 @@
+package connlimit_test
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"runtime"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+)
+
+func trustAll(netip.Addr) bool { return true }
+
+// busyProxyPort is the port of a proxy on a node where each pass through the run queue waits for the test.
+type busyProxyPort struct {
+	port
+	passes  chan struct{}
+	stopped atomic.Bool
+	served  atomic.Int64
+}
+
+const floodConnections = 2000
+
+func newBusyProxyPort(t *testing.T) *busyProxyPort {
+	p := &busyProxyPort{passes: make(chan struct{})}
+	p.port = newPort(t, connlimit.Limits{Total: 2 * floodConnections, Trusted: trustAll, Yield: func() { <-p.passes }})
+	t.Cleanup(func() {
+		p.stopped.Store(true)
+		close(p.passes)
+	})
+	return p
+}
+
+// forward serves one request with a long header. An empty client stands for a header that net/http rejects.
+func (p *busyProxyPort) forward(c *connlimit.Conn, client string) {
+	_ = read(c, 4096)
+	c.BeginRequest()
+	if client != "" {
+		c.AwaitClientTurn(func() netip.Addr { return netip.MustParseAddr(client) })
+	}
+	c.SetInUse(false)
+	p.served.Add(1)
+}
+
+// runUntil lets the node work until done returns true.
+func (p *busyProxyPort) runUntil(done func() bool) {
+	for synctest.Wait(); !done(); synctest.Wait() {
+		p.passes <- struct{}{}
+	}
+}
+
+// wantFastRequest fails if another client's request waits for a large part of the flood.
+func (p *busyProxyPort) wantFastRequest() {
+	p.t.Helper()
+	synctest.Wait()
+	before, c := p.served.Load(), p.connect("other", "192.0.2.1")
+	var waited atomic.Int64
+	go func() {
+		p.forward(c, "198.51.100.0")
+		waited.Store(p.served.Load() - before)
+	}()
+	p.runUntil(func() bool { return waited.Load() > 0 })
+	if got := waited.Load(); got > int64(floodConnections/8+runtime.GOMAXPROCS(0)) {
+		p.t.Errorf("another client's request waited for %d of a flood on %d connections", got, floodConnections)
+	}
+}
+
+func TestProxy_RequestPassesEarlierBurst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newBusyProxyPort(t)
+		for range floodConnections {
+			go p.forward(p.connect("flood", "192.0.2.1"), "")
+		}
+		time.Sleep(time.Second)
+		p.wantFastRequest()
+	})
+}
+
+func TestProxy_FloodWaitsBehindItsOwnSubnet(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newBusyProxyPort(t)
+		for range floodConnections {
+			c := p.connect("flood", "192.0.2.1")
+			go func() {
+				for !p.stopped.Load() {
+					p.forward(c, "203.0.113.0")
+				}
+			}()
+		}
+		p.runUntil(func() bool { return p.served.Load() > floodConnections })
+		p.wantFastRequest()
+	})
+}
+
+func TestProxy_TurnCoversHeaderThatHasArrived(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		turns := 0
+		p := newPort(t, connlimit.Limits{Total: 1, Trusted: trustAll, Yield: func() { turns++ }})
+		c := p.connect("proxy", "192.0.2.1")
+		for _, want := range []int{1, 2} {
+			_ = read(c, 4096)
+			_ = read(c, 4096)
+			if turns != want {
+				t.Errorf("got %d turns, want %d", turns, want)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestProxy_WaitingForTurnEvictsNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		busy := make(chan struct{})
+		p := newPort(t, connlimit.Limits{Total: 10, IdleBytes: 3000, Trusted: trustAll, Yield: func() { <-busy }})
+		for i := range 10 {
+			c := p.connect(strconv.Itoa(i), "192.0.2.1")
+			go func() {
+				_ = read(c, 4096)
+				c.SetInUse(true)
+			}()
+		}
+		synctest.Wait()
+		p.wantClosed()
+		close(busy)
+	})
+}
+
+// proxyPipe is the end of a net.Pipe with a proxy's address.
+type proxyPipe struct{ net.Conn }
+
+func (proxyPipe) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+
+func TestProxy_WaitingForTurnDoesNotCountTowardsReadDeadline(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const timeout, wait = 5 * time.Second, time.Minute
+		server, proxy := net.Pipe()
+		defer proxy.Close()
+		limits := connlimit.Limits{Total: 1, Trusted: trustAll, Yield: func() { time.Sleep(wait) }}
+		c := connlimit.New(limits).Add(proxyPipe{server})
+		defer c.Close()
+		go func() { _, _ = proxy.Write(make([]byte, 8192)) }()
+		began := time.Now()
+		_ = c.SetReadDeadline(began.Add(timeout))
+		if err := errors.Join(read(c, 4096), read(c, 4096)); err != nil {
+			t.Errorf("the header that had arrived in time: %v", err)
+		}
+		if err := read(c, 4096); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) != wait+timeout {
+			t.Errorf("a further read: got %v after %v, want a timeout after %v", err, time.Since(began), wait+timeout)
+		}
+	})
+}
+
+func TestProxy_LargeUnfinishedHeadersAreEvictedOldestFirst(t *testing.T) {
+	t.Parallel()
+	isProxy := func(a netip.Addr) bool { return a == netip.MustParseAddr("192.0.2.1") }
+	p := newPort(t, connlimit.Limits{Total: 10, IdleBytes: 100, Trusted: isProxy})
+	complete := p.connect("complete", "192.0.2.1")
+	_ = read(complete, 800)
+	complete.SetInUse(true)
+	_ = read(p.connect("small", "192.0.2.1"), 50)
+	_ = read(p.connect("old", "192.0.2.1"), 400)
+	_ = read(p.connect("direct", "198.51.100.1"), 200)
+	_ = read(p.connect("new", "192.0.2.1"), 400)
+	p.wantClosed("old")
+}
