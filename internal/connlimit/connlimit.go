@@ -66,7 +66,7 @@ type Limiter struct {
 	open     atomic.Int64 // changed under mu
 
 	longTurns, shortTurns *fairqueue.Turns
-	forwardedSlots        *fairqueue.Semaphore // by the subnet of a proxy's client
+	forwardedSlots        *fairqueue.Semaphore // by the allocation of a proxy's client
 	signing               *signingQueue
 
 	mu      sync.Mutex

@@ -15,8 +15,8 @@ import (
 //  1. Requests that began at about the same time form a cohort, and cohorts take turns. A request thus passes an
 //     earlier burst.
 //  2. One turn covers a whole header that has already arrived. A flood thus holds few half-parsed headers.
-//  3. A parsed request takes one more turn, for which only a few requests of its client's subnet may wait. The rest of
-//     a flood waits for those, and its connections send nothing new meanwhile.
+//  3. A parsed request takes one more turn, for which only a few requests of its client's allocation may wait. The
+//     rest of a flood waits for those, in turns by subnet, and its connections send nothing new meanwhile.
 
 const (
 	// cohortInterval is the time within which requests form a cohort.
@@ -24,8 +24,9 @@ const (
 	// headerTurnValidity is how long a turn covers the rest of its header. Without a limit, thousands of clients could
 	// take their turns one by one, and then send the rest at once.
 	headerTurnValidity = 100 * time.Millisecond
-	// turnsPerForwardedSubnet is how many parsed requests of one subnet can wait for a turn. It keeps the turns busy.
-	turnsPerForwardedSubnet = 32
+	// turnsPerAllocation is how many parsed requests of one clientnet.Allocation can wait for a turn. It is enough to
+	// keep the turns busy.
+	turnsPerAllocation = 32
 )
 
 // forwardedHeader describes the turns that a proxy's request has taken so far.
@@ -36,7 +37,7 @@ type forwardedHeader struct {
 }
 
 func newForwardedSlots() *fairqueue.Semaphore {
-	return fairqueue.NewFlowLimit(turnsPerForwardedSubnet, "requests from this subnet")
+	return fairqueue.NewFlowLimit(turnsPerAllocation, "requests from this network")
 }
 
 // currentCohort returns the member for a turn that begins now; "" unless it is in the flow of the proxies.
@@ -77,7 +78,9 @@ func (c *Conn) AwaitClientTurn(client func() netip.Addr) {
 	if header == nil {
 		return
 	}
-	release, err := c.limiter.forwardedSlots.Acquire(c.ctx, clientnet.Subnet(client()).String())
+	address := client()
+	allocation, subnet := clientnet.Allocation(address).String(), clientnet.Subnet(address).String()
+	release, err := c.limiter.forwardedSlots.AcquireAsMember(c.ctx, allocation, subnet)
 	if err != nil {
 		return
 	}

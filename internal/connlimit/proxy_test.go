@@ -2,6 +2,7 @@ package connlimit_test
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -83,21 +84,29 @@ func TestProxy_RequestPassesEarlierBurst(t *testing.T) {
 	})
 }
 
-func TestProxy_FloodWaitsBehindItsOwnSubnet(t *testing.T) {
+func TestProxy_FloodWaitsBehindItsOwnRequests(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		p := newBusyProxyPort(t)
-		for range floodConnections {
-			c := p.connect("flood", "192.0.2.1")
-			go func() {
-				for !p.stopped.Load() {
-					p.forward(c, "203.0.113.0")
+	for name, client := range map[string]func(i int) string{
+		"another subnet of the same allocation": func(int) string { return "198.51.1.1" },
+		"many subnets of another allocation":    func(i int) string { return fmt.Sprintf("2001:db8:%x::1", i) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				p := newBusyProxyPort(t)
+				for i := range floodConnections {
+					c := p.connect("flood", "192.0.2.1")
+					go func() {
+						for !p.stopped.Load() {
+							p.forward(c, client(i))
+						}
+					}()
 				}
-			}()
-		}
-		p.runUntil(func() bool { return p.served.Load() > floodConnections })
-		p.wantFastRequest()
-	})
+				p.runUntil(func() bool { return p.served.Load() > floodConnections })
+				p.wantFastRequest()
+			})
+		})
+	}
 }
 
 func TestProxy_TurnCoversHeaderThatHasArrived(t *testing.T) {
