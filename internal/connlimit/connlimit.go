@@ -141,6 +141,7 @@ type Conn struct {
 
 	inUse, pinned atomic.Bool
 	established   atomic.Bool // it has been in use or pinned
+	hasRequests   atomic.Bool // BeginRequest has been called
 
 	received  atomic.Int64 // bytes since the connection was last in use; see Limits.IdleBytes
 	unpaced   atomic.Int64 // bytes since its last turn; see Limits.PaceInput
@@ -405,6 +406,7 @@ func (c *Conn) Unpin() {
 
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
+	c.awaitTurnForRejectedHeader()
 	if limit := c.limiter.limits.StalledWrite; limit > 0 {
 		c.stalledAt.Store(int64(time.Since(c.limiter.started) + limit))
 		defer c.stalledAt.Store(0)

@@ -87,3 +87,11 @@ func (c *Conn) AwaitClientTurn(client func() netip.Addr) {
 	defer release()
 	_ = c.awaitTurn(header.turns)
 }
+
+// awaitTurnForRejectedHeader precedes a write. A response without a call of AwaitClientTurn rejects a header that could
+// not be parsed, and all such requests count as one client's.
+func (c *Conn) awaitTurnForRejectedHeader() {
+	if c.hasRequests.Load() && c.inUse.Load() {
+		c.AwaitClientTurn(func() netip.Addr { return netip.Addr{} })
+	}
+}

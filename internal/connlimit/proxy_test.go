@@ -16,6 +16,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
+func (c *fakeConn) Write(p []byte) (int, error) { return len(p), nil }
+
 func trustAll(netip.Addr) bool { return true }
 
 // busyProxyPort is the port of a proxy on a node where each pass through the run queue waits for the test.
@@ -45,6 +47,7 @@ func (p *busyProxyPort) forward(c *connlimit.Conn, client string) {
 	if client != "" {
 		c.AwaitClientTurn(func() netip.Addr { return netip.MustParseAddr(client) })
 	}
+	_, _ = c.Write([]byte("response"))
 	c.SetInUse(false)
 	p.served.Add(1)
 }
@@ -77,7 +80,11 @@ func TestProxy_RequestPassesEarlierBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newBusyProxyPort(t)
 		for range floodConnections {
-			go p.forward(p.connect("flood", "192.0.2.1"), "")
+			c := p.connect("flood", "192.0.2.1")
+			go func() {
+				_ = read(c, 4096)
+				p.served.Add(1)
+			}()
 		}
 		time.Sleep(time.Second)
 		p.wantFastRequest()
@@ -88,6 +95,7 @@ func TestProxy_FloodWaitsBehindItsOwnRequests(t *testing.T) {
 	t.Parallel()
 	for name, client := range map[string]func(i int) string{
 		"another subnet of the same allocation": func(int) string { return "198.51.1.1" },
+		"headers that cannot be parsed":         func(int) string { return "" },
 		"many subnets of another allocation":    func(i int) string { return fmt.Sprintf("2001:db8:%x::1", i) },
 	} {
 		t.Run(name, func(t *testing.T) {

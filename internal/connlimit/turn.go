@@ -88,6 +88,7 @@ func (c *Conn) AwaitRequestTurn() { _ = c.awaitTurn(c.limiter.shortTurns) }
 // BeginRequest is SetInUse(true) for a protocol whose connections are idle between requests. A pipelined request first
 // waits for a turn, because its connection would otherwise compute without ever waiting for the client.
 func (c *Conn) BeginRequest() {
+	c.hasRequests.Store(true)
 	if pipelined := c.received.Load() == 0; pipelined {
 		_ = c.awaitTurnForHeader(c.limiter.shortTurns) // a closed connection fails the request
 	}

@@ -80,7 +80,7 @@ func TestThrottling_SlowsDownOnlyLargeWrites(t *testing.T) {
 	})
 }
 
-func TestThrottling_WriteIsRejectedAtItsDeadline(t *testing.T) {
+func TestThrottling_WriteIsRetriedUntilItsDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := newThrottlingStore(2_000_000)
@@ -90,6 +90,10 @@ func TestThrottling_WriteIsRejectedAtItsDeadline(t *testing.T) {
 		defer cancel()
 		if _, _, err := s.Submit(ctx, policy("web")); session.CodeOf(err) != session.CodeOverloaded || s.knows("web") {
 			t.Errorf("got %v, want overloaded and no effect", err)
+		}
+		time.AfterFunc(time.Second, func() { store.bytes.SetBurst(2_000_000) })
+		if _, _, err := s.Submit(t.Context(), policy("web")); err != nil {
+			t.Errorf("a write that is throttled for a second: %v", err)
 		}
 	})
 }
