@@ -30,7 +30,7 @@ type FlowControl struct {
 
 // flowWindow is the work that a group has added since it last waited for the replicas.
 type flowWindow struct {
-	opened time.Time
+	opened time.Time // with work that is carried over, the latest end of the hold
 	work   time.Duration
 }
 
@@ -47,8 +47,9 @@ func (f *FlowControl) Charge(
 ) {
 	now := time.Now()
 	window, open := f.windows[group]
-	if !open {
-		window.opened = now
+	holdEndedEarly := now.Before(window.opened) // then the replicas have applied the work that was carried over
+	if !open || holdEndedEarly {
+		window = flowWindow{opened: now}
 	}
 	window.work += work
 	if window.work < flowWindowWork {

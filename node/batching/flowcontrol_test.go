@@ -1,0 +1,33 @@
+package batching_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/node/batching"
+)
+
+func TestFlowControl_HoldsOncePerWindowWhileReplicasKeepUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		holds := 0
+		f := batching.NewFlowControl(5*time.Second, func(string) func() {
+			holds++
+			return func() {}
+		})
+		charge := func(work time.Duration) {
+			f.Charge(t.Context(), "shop", work, func(context.Context) {})
+			f.Wait()
+			time.Sleep(time.Millisecond)
+		}
+		charge(200 * time.Millisecond) // more than one hold can pay for
+		for range 500 {
+			charge(time.Millisecond)
+		}
+		if want := 1 + 500/50; holds != want {
+			t.Errorf("got %d holds, want %d", holds, want)
+		}
+	})
+}
