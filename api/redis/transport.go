@@ -49,7 +49,7 @@ type transport struct {
 // interruptRead makes the current or next read return early.
 func (t *transport) interruptRead() {
 	t.woken.Store(true)
-	t.raw.SetReadDeadline(time.Unix(1, 0))
+	_ = t.raw.SetReadDeadline(time.Unix(1, 0))
 }
 
 func (t *transport) abort() { _ = t.raw.Close() }
@@ -57,7 +57,7 @@ func (t *transport) abort() { _ = t.raw.Close() }
 // readSocket reads from the socket once. It returns 0 if the deadline passes, another goroutine interrupts the read, or
 // an error occurs.
 func (t *transport) readSocket(p []byte, deadline time.Time) int {
-	t.raw.SetReadDeadline(deadline)
+	_ = t.raw.SetReadDeadline(deadline)
 	if t.readErr != nil || t.woken.Swap(false) {
 		// checked after SetReadDeadline, which may have overwritten the deadline set by a concurrent interrupt
 		return 0
@@ -162,7 +162,7 @@ func (t *transport) lingerBeforeClose() {
 		_ = secured.CloseWrite()
 	}
 	if half.CloseWrite() == nil {
-		t.raw.SetReadDeadline(time.Now().Add(lingerTimeout))
+		_ = t.raw.SetReadDeadline(time.Now().Add(lingerTimeout))
 		_, _ = io.CopyN(io.Discard, t.raw.Conn, 1<<20)
 	}
 }

@@ -24,6 +24,8 @@ const (
 	// headerTurnValidity is how long a turn covers the rest of its header. Without a limit, thousands of clients could
 	// take their turns one by one, and then send the rest at once.
 	headerTurnValidity = 100 * time.Millisecond
+	// maxHeaderTurnBytes is the input that a turn covers. It exceeds the longest HTTP header.
+	maxHeaderTurnBytes = 24 << 10
 	// turnsPerAllocation is how many parsed requests of one clientnet.Allocation can wait for a turn. It is enough to
 	// keep the turns busy.
 	turnsPerAllocation = 32

@@ -131,6 +131,12 @@ func TestProxy_TurnCoversHeaderThatHasArrived(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
+		for range 4 {
+			_ = read(c, 4096)
+		}
+		if turns != 5 {
+			t.Errorf("got %d turns, want one more for each read beyond 24 KiB", turns)
+		}
 	})
 }
 

@@ -51,7 +51,7 @@ func (c *Conn) awaitTurnForInput(earlier int64, n int) error {
 	var turns *fairqueue.Turns
 	inHandshake := lim.limits.TLS && !c.established.Load()
 	switch {
-	case !inHandshake && c.hasRecentLongTurn():
+	case !inHandshake && earlier < maxHeaderTurnBytes && c.hasRecentLongTurn():
 		return nil
 	case inHandshake || earlier+int64(n) > shortBytes:
 		turns = lim.longTurns

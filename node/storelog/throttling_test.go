@@ -25,7 +25,8 @@ type throttlingStore struct {
 }
 
 func newThrottlingStore(bytesPerSecond int) *throttlingStore {
-	return &throttlingStore{Store: memory.New(time.Now), bytes: rate.NewLimiter(rate.Limit(bytesPerSecond), bytesPerSecond)}
+	bytes := rate.NewLimiter(rate.Limit(bytesPerSecond), bytesPerSecond)
+	return &throttlingStore{Store: memory.New(time.Now), bytes: bytes}
 }
 
 func (s *throttlingStore) IsThrottled() bool {
