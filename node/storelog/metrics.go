@@ -28,8 +28,7 @@ func newMetrics() *metrics {
 	m.snapshots = m.Counter("store_snapshots_total", "Snapshots that this server has written into the store.")
 	m.swept = m.Counter("store_swept_total", "Leftovers of stopped servers that this server has deleted from the store.")
 	m.flowControlSeconds = m.Counter("flow_control_seconds_total",
-		"Time for which this node held back expensive writes until other nodes had applied earlier ones, "+
-			"or while the store was throttled.")
+		"Time for which this node held back expensive writes for a lagging node or a throttled store.")
 	return m
 }
 
