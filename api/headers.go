@@ -20,7 +20,7 @@ const (
 )
 
 // limitHeaderFields rejects a request with too many header fields, as net/http rejects one with too many bytes: with
-// status 431, and without waiting for its body. Behind a proxy, every request first waits for its client's turn.
+// status 431, and without waiting for its body. A proxy's request may first wait for its client's turn.
 func (s *Server) limitHeaderFields(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fields := len(r.Trailer) // net/http makes a map of the names that the field Trailer announces
