@@ -71,6 +71,21 @@ func TestAdmission_LongPipelineNeedsSlotBeforeEncoding(t *testing.T) {
 	})
 }
 
+// It is not parallel, because it counts allocations.
+func TestAdmission_RejectsWatchBeforeWorkOnItsKeys(t *testing.T) {
+	s := nodetest.New(t, nodetest.Options{})
+	conn, err := s.OpenKeyspace(t.Context(), contract.Call{Key: newDjangoApplication(t, s, "shop")}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kv.RejectAtAdmission(conn)
+	keys := slices.Repeat([]string{"k"}, 10_000)
+	allocations := testing.AllocsPerRun(3, func() { _, err = conn.Watch(t.Context(), 0, keys) })
+	if session.CodeOf(err) != session.CodeOverloaded || int(allocations) >= len(keys) {
+		t.Errorf("got %v after %v allocations, want overloaded and fewer than one for each key", err, allocations)
+	}
+}
+
 func TestScript_TransactionStopsAtDeadline(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{})

@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/node/internal/core"
 )
 
 // HoldDecodeSlot takes a slot for large values, as a connection of k's application does while it decodes one.
@@ -58,4 +61,17 @@ func HoldExpensiveSlots(t *testing.T, k contract.Keyspace) {
 		}
 		t.Cleanup(release)
 	}
+}
+
+// overloadedLog admits no write, but performs those that are submitted nevertheless.
+type overloadedLog struct{ core.Log }
+
+func (overloadedLog) Admit(context.Context, batching.Flow) error {
+	return fairqueue.ErrOverloaded("writes")
+}
+
+// RejectAtAdmission makes the early admission of k's node reject every write.
+func RejectAtAdmission(k contract.Keyspace) {
+	s := k.(*connKeyspace).service
+	s.log = overloadedLog{s.log}
 }

@@ -2,6 +2,7 @@ package storelog_test
 
 import (
 	"context"
+	"crypto/rand"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -95,6 +96,65 @@ func TestThrottling_WriteIsRetriedUntilItsDeadline(t *testing.T) {
 		time.AfterFunc(time.Second, func() { store.bytes.SetBurst(2_000_000) })
 		if _, _, err := s.Submit(t.Context(), policy("web")); err != nil {
 			t.Errorf("a write that is throttled for a second: %v", err)
+		}
+	})
+}
+
+// meteredStore counts the bytes of snapshot parts that are written, and of all records that are deleted.
+type meteredStore struct {
+	storelog.Store
+	throttled        atomic.Bool
+	written, deleted atomic.Int64
+}
+
+func (s *meteredStore) IsThrottled() bool { return s.throttled.Load() }
+
+func (s *meteredStore) Put(
+	ctx context.Context, name string, value []byte, expected string, o ...storelog.WriteOption,
+) (string, error) {
+	if strings.HasPrefix(name, "part/") {
+		s.written.Add(int64(len(value)))
+	}
+	return s.Store.Put(ctx, name, value, expected, o...)
+}
+
+func (s *meteredStore) Delete(ctx context.Context, name, version string, o ...storelog.WriteOption) error {
+	if records, _, err := s.Get(ctx, name); err == nil {
+		s.deleted.Add(int64(len(records[0].Value)))
+	}
+	return s.Store.Delete(ctx, name, version, o...)
+}
+
+func TestThrottling_SlowsDownCompaction(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := &meteredStore{Store: memory.New(time.Now)}
+		s := newServer(t, store, snapshotEvery(2))
+		s.confirm(t)
+		s.submit(t, policy("web"))
+		// compact returns the bytes that a compaction has written and deleted, and its duration.
+		compact := func(throttled bool) (written, deleted int64, took time.Duration) {
+			for range 100 {
+				c := login(rand.Text(), "web")
+				c.GetCreateSession().UserAgent = strings.Repeat("x", 200)
+				s.submit(t, c)
+			}
+			store.throttled.Store(throttled)
+			defer store.throttled.Store(false)
+			began := time.Now()
+			if err := s.Compact(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			return store.written.Swap(0), store.deleted.Swap(0), time.Since(began)
+		}
+		for range 2 {
+			if _, _, took := compact(false); took != 0 {
+				t.Errorf("without throttling: a compaction paused for %v", took)
+			}
+		}
+		written, deleted, took := compact(true) // the first that deletes both entries and a snapshot
+		if rate := float64(written+deleted) / took.Seconds(); rate < 490_000 || rate > 510_000 {
+			t.Errorf("wrote %d and deleted %d bytes in %v, want 500 kB a second", written, deleted, took)
 		}
 	})
 }
