@@ -164,6 +164,27 @@ func TestProxyProtocol_BeforeTLS(t *testing.T) {
 	}
 }
 
+// One client's connections displace its own, not those of the load balancer's other clients.
+func TestProxyProtocol_LimitsConnectionsByClient(t *testing.T) {
+	t.Parallel()
+	address, _ := serveProxied(t, "127.0.0.1/32", longTimeouts, func(c *api.Config) {
+		c.MaxConnections, c.MaxConnectionsPerNetwork, c.IdleTimeout = 8, 4, time.Hour
+	})
+	connectAs := func(client string) net.Conn {
+		conn := connect(t, address)
+		if _, err := conn.Write([]byte(proxyHeader(client, "192.0.2.200:8700", ""))); err != nil {
+			t.Fatal(err)
+		}
+		wantResponse(t, conn)
+		return conn
+	}
+	other := connectAs("192.0.2.7:999")
+	for range 20 {
+		connectAs("203.0.113.7:999")
+	}
+	wantResponse(t, other)
+}
+
 // A missing header holds its connection no longer than the HTTP header timeout, and blocks no other connection.
 func TestProxyProtocol_HeaderTimeout(t *testing.T) {
 	t.Parallel()

@@ -140,7 +140,7 @@ func (s *Server) ServeAdmin(l net.Listener) error {
 func (s *Server) serveTCP(server *http.Server, limiter *connlimit.Limiter, l net.Listener) error {
 	l = limiter.WrapListener(socket.Listener{Listener: l})
 	if s.config.ProxyProtocol {
-		l = withProxyProtocol(l, s.addresses, s.config.ReadHeaderTimeout)
+		l = proxyProtocolListener{l, s.addresses, s.config.ReadHeaderTimeout}
 	}
 	if s.tls != nil {
 		l = tlsListener{l, s.tls}

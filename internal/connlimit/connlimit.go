@@ -133,8 +133,8 @@ func (l listener) Accept() (net.Conn, error) {
 type Conn struct {
 	net.Conn
 	limiter *Limiter
-	key     subnetKey
-	flow    atomic.Pointer[string] // of its turns
+	key     atomic.Pointer[subnetKey] // changed under limiter.mu, while the connection is in no list
+	flow    atomic.Pointer[string]    // of its turns
 	added   time.Time
 	ctx     context.Context // canceled when the connection closes
 	cancel  context.CancelFunc
@@ -142,6 +142,7 @@ type Conn struct {
 	inUse, pinned atomic.Bool
 	established   atomic.Bool // it has been in use or pinned
 	hasRequests   atomic.Bool // BeginRequest has been called
+	expectsClient atomic.Bool // between ExpectClient and SetClient
 
 	received  atomic.Int64 // bytes since the connection was last in use; see Limits.IdleBytes
 	unpaced   atomic.Int64 // bytes since its last turn; see Limits.PaceInput
@@ -170,24 +171,21 @@ const admitRetryDelay = 2 * time.Millisecond
 // Add starts tracking raw. If a limit is reached and no connection can be evicted, it closes raw and returns nil. It
 // blocks for up to Limits.MinAge.
 func (lim *Limiter) Add(raw net.Conn) *Conn {
-	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
-	c.flow.Store(new(c.key.flow()))
+	c, key := &Conn{Conn: raw, limiter: lim}, lim.subnetKeyOf(raw.RemoteAddr())
+	c.setKey(key)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if lim.limits.BoundOutput {
 		socket.LimitUnsent(raw, maxUnsentBytes)
 	}
 	if lim.limits.TLS {
-		lim.signing.countConnection(c.key)
+		lim.signing.countConnection(key)
 	}
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
 		time.Sleep(min(admitRetryDelay, time.Until(end)))
 		victim, ok = lim.admit(c)
 	}
-	if victim != nil {
-		lim.evicted.Add(1)
-		victim.abort()
-	}
+	lim.evict(victim)
 	if !ok {
 		lim.rejected.Add(1)
 		_ = raw.Close()
@@ -195,6 +193,22 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	}
 	return c
 }
+
+// evict closes a connection that has been removed to make room. It does nothing for nil.
+func (lim *Limiter) evict(victim *Conn) {
+	if victim != nil {
+		lim.evicted.Add(1)
+		victim.abort()
+	}
+}
+
+func (c *Conn) setKey(key subnetKey) {
+	c.key.Store(&key)
+	c.flow.Store(new(key.flow()))
+}
+
+// isProxy reports whether c comes from an address that Limits.Trusted accepts.
+func (c *Conn) isProxy() bool { return c.key.Load().trusted }
 
 func (lim *Limiter) subnetKeyOf(remote net.Addr) subnetKey {
 	address := addressOf(remote)
@@ -217,12 +231,16 @@ func addressOf(remote net.Addr) netip.Addr {
 func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()
-	subnet := lim.subnets[c.key]
+	return lim.admitLocked(c)
+}
+
+func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
+	subnet := lim.subnets[*c.key.Load()]
 	if subnet == nil {
 		subnet = list.New()
 	}
 	switch {
-	case !c.key.trusted && subnet.Len() >= lim.limits.PerSubnet:
+	case !c.isProxy() && subnet.Len() >= lim.limits.PerSubnet:
 		if victim = lim.chooseVictimLocked(subnet); victim == nil {
 			return nil, false
 		}
@@ -238,6 +256,7 @@ func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 		lim.removeLocked(victim)
 	}
 	lim.open.Add(1)
+	c.removed = false
 	c.added = time.Now()
 	lim.enlistLocked(c)
 	return victim, true
@@ -275,10 +294,11 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 
 // enlistLocked makes c the last candidate for eviction.
 func (lim *Limiter) enlistLocked(c *Conn) {
-	if lim.subnets[c.key] == nil {
-		lim.subnets[c.key] = list.New()
+	key := *c.key.Load()
+	if lim.subnets[key] == nil {
+		lim.subnets[key] = list.New()
 	}
-	c.subnet = lim.subnets[c.key]
+	c.subnet = lim.subnets[key]
 	c.inSubnet = c.subnet.PushBack(c)
 	lim.moveToBackLocked(c)
 }
@@ -300,7 +320,7 @@ func (lim *Limiter) moveToBackLocked(c *Conn) {
 }
 
 // isProtectedLocked reports whether c is a trusted proxy's, and no client of that proxy can be holding it.
-func (c *Conn) isProtectedLocked() bool { return c.key.trusted && c.waits == 0 && !c.hasLargeInput() }
+func (c *Conn) isProtectedLocked() bool { return c.isProxy() && c.waits == 0 && !c.hasLargeInput() }
 
 func (lim *Limiter) removeFromAllLocked(c *Conn) {
 	if c.inAll != nil {
@@ -316,7 +336,7 @@ func (lim *Limiter) delistLocked(c *Conn) {
 	}
 	c.subnet.Remove(c.inSubnet)
 	if c.subnet.Len() == 0 {
-		delete(lim.subnets, c.key)
+		delete(lim.subnets, *c.key.Load())
 	}
 	c.inSubnet = nil
 	lim.removeFromAllLocked(c)
@@ -395,7 +415,7 @@ func (c *Conn) Pin(owner string) {
 
 // Unpin undoes Pin.
 func (c *Conn) Unpin() {
-	c.flow.Store(new(c.key.flow()))
+	c.flow.Store(new(c.key.Load().flow()))
 	c.pinned.Store(false)
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()

@@ -1,6 +1,7 @@
 package connlimit
 
 import (
+	"context"
 	"net/netip"
 	"strconv"
 	"time"
@@ -44,7 +45,7 @@ func newForwardedSlots() *fairqueue.Semaphore {
 
 // currentCohort returns the member for a turn that begins now; "" unless it is in the flow of the proxies.
 func (c *Conn) currentCohort() string {
-	if !c.key.trusted || c.pinned.Load() {
+	if !c.isProxy() || c.pinned.Load() {
 		return ""
 	}
 	return strconv.FormatInt(int64(time.Since(c.limiter.started)/cohortInterval), 10)
@@ -52,7 +53,7 @@ func (c *Conn) currentCohort() string {
 
 // awaitTurnForHeader is awaitTurn for a part of a request whose client is not known yet.
 func (c *Conn) awaitTurnForHeader(turns *fairqueue.Turns) error {
-	if !c.key.trusted {
+	if !c.isProxy() {
 		return c.awaitTurn(turns)
 	}
 	cohort := c.currentCohort()
@@ -74,15 +75,13 @@ func (c *Conn) hasRecentLongTurn() bool {
 
 // AwaitClientTurn must follow the header of each request. It returns at once unless the connection is a trusted proxy's
 // and the header has taken a turn. Otherwise it calls client for the address of the request's client. It returns
-// early if the connection is closed, which fails the request.
-func (c *Conn) AwaitClientTurn(client func() netip.Addr) {
+// early if the connection is closed or the request's context is done, which fails the request.
+func (c *Conn) AwaitClientTurn(ctx context.Context, client func() netip.Addr) {
 	header := c.header.Swap(nil)
 	if header == nil {
 		return
 	}
-	address := client()
-	allocation, subnet := clientnet.Allocation(address).String(), clientnet.Subnet(address).String()
-	release, err := c.limiter.forwardedSlots.AcquireAsMember(c.ctx, allocation, subnet)
+	release, err := c.acquireForwardedSlot(ctx, client())
 	if err != nil {
 		return
 	}
@@ -90,10 +89,22 @@ func (c *Conn) AwaitClientTurn(client func() netip.Addr) {
 	_ = c.awaitTurn(header.turns)
 }
 
+// acquireForwardedSlot lets the connection be evicted while it waits, or a flood would fill the port with protected
+// connections, and displace those of the proxy's other clients.
+func (c *Conn) acquireForwardedSlot(ctx context.Context, client netip.Addr) (release func(), err error) {
+	slots, allocation := c.limiter.forwardedSlots, clientnet.Allocation(client).String()
+	if release, ok := slots.TryAcquire(allocation); ok {
+		return release, nil
+	}
+	c.BeginWait()
+	defer c.EndWait()
+	return slots.AcquireAsMember(ctx, allocation, clientnet.Subnet(client).String())
+}
+
 // awaitTurnForRejectedHeader precedes a write. A response without a call of AwaitClientTurn rejects a header that could
 // not be parsed, and all such requests count as one client's.
 func (c *Conn) awaitTurnForRejectedHeader() {
 	if c.hasRequests.Load() && c.inUse.Load() {
-		c.AwaitClientTurn(func() netip.Addr { return netip.Addr{} })
+		c.AwaitClientTurn(c.ctx, func() netip.Addr { return netip.Addr{} })
 	}
 }

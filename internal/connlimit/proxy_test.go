@@ -1,6 +1,7 @@
 package connlimit_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -45,7 +46,7 @@ func (p *busyProxyPort) forward(c *connlimit.Conn, client string) {
 	_ = read(c, 4096)
 	c.BeginRequest()
 	if client != "" {
-		c.AwaitClientTurn(func() netip.Addr { return netip.MustParseAddr(client) })
+		c.AwaitClientTurn(c.Context(), func() netip.Addr { return netip.MustParseAddr(client) })
 	}
 	_, _ = c.Write([]byte("response"))
 	c.SetInUse(false)
@@ -115,6 +116,57 @@ func TestProxy_FloodWaitsBehindItsOwnRequests(t *testing.T) {
 			})
 		})
 	}
+}
+
+// waitingRequests returns a proxy's port with one idle connection, which is the oldest, and n parsed requests of one
+// client, which the busy node does not serve. The port has room for one more connection.
+func waitingRequests(ctx context.Context, t *testing.T, n int) (p port, returned *atomic.Int64) {
+	var isBusy atomic.Bool
+	p = newPort(t, connlimit.Limits{Total: n + 2, Trusted: trustAll, Yield: func() {
+		if isBusy.Load() {
+			<-t.Context().Done()
+		}
+	}})
+	p.connect("idle", "192.0.2.1")
+	conns := make([]*connlimit.Conn, n)
+	for i := range conns {
+		conns[i] = p.connect(strconv.Itoa(i), "192.0.2.1")
+		_ = read(conns[i], 4096)
+		conns[i].BeginRequest()
+	}
+	isBusy.Store(true)
+	returned = &atomic.Int64{}
+	for _, c := range conns {
+		go func() {
+			c.AwaitClientTurn(ctx, func() netip.Addr { return netip.MustParseAddr("198.51.100.1") })
+			returned.Add(1)
+		}()
+		synctest.Wait()
+	}
+	return p, returned
+}
+
+func TestProxy_RequestsThatWaitBehindTheirOwnAreEvictedFirst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, _ := waitingRequests(t.Context(), t, 40)
+		p.connect("last", "192.0.2.1")
+		p.connect("beyond the limit", "192.0.2.1")
+		p.wantClosed("32")
+	})
+}
+
+func TestProxy_AbandonedRequestsStopWaitingBehindTheirOwn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, abandon := context.WithCancel(t.Context())
+		_, returned := waitingRequests(ctx, t, 40)
+		abandon()
+		synctest.Wait()
+		if got := returned.Load(); got != 8 {
+			t.Errorf("%d requests stopped waiting, want the 8 beyond their allocation's 32", got)
+		}
+	})
 }
 
 func TestProxy_TurnCoversHeaderThatHasArrived(t *testing.T) {

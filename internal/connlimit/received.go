@@ -8,7 +8,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 	case n == 0:
 	case c.inUse.Load() || c.pinned.Load():
 		closed = c.paceInput(n)
-	case c.key.trusted: // the bytes count once they can be parsed, so that waiting for a turn evicts no proxy
+	case c.expectsClient.Load(): // SetClient takes the turn
+		c.countReceived(int64(n))
+	case c.isProxy(): // the bytes count once they can be parsed, so that waiting for a turn evicts no proxy
 		closed = c.awaitTurnForInput(c.received.Load(), n)
 		c.countReceived(int64(n))
 	default:
@@ -26,7 +28,7 @@ func (c *Conn) countReceived(bytes int64) {
 	lim := c.limiter
 	wasLarge := c.hasLargeInput()
 	c.received.Add(bytes)
-	if c.key.trusted && !wasLarge && c.hasLargeInput() {
+	if c.isProxy() && !wasLarge && c.hasLargeInput() {
 		c.moveToBack() // which makes it evictable
 	}
 	total := lim.received.Add(bytes)
@@ -37,10 +39,7 @@ func (c *Conn) countReceived(bytes int64) {
 	if lim.limits.IdleBytes == 0 || total <= lim.limits.IdleBytes*int64(lim.limits.Total) {
 		return
 	}
-	if victim := lim.removeOldestLargeInput(c); victim != nil {
-		lim.evicted.Add(1)
-		victim.abort()
-	}
+	lim.evict(lim.removeOldestLargeInput(c))
 }
 
 func (c *Conn) forgetReceived() { c.limiter.received.Add(-c.received.Swap(0)) }

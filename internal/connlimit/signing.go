@@ -62,7 +62,7 @@ func (q *signingQueue) groupOf(key subnetKey) string {
 // release. It returns net.ErrClosed if the connection is closed meanwhile.
 func (c *Conn) AcquireSigningSlot() (release func(), err error) {
 	queue := c.limiter.signing
-	release, err = queue.slots.AcquireAsMember(c.ctx, queue.groupOf(c.key), c.key.subnet.String())
+	release, err = queue.slots.AcquireAsMember(c.ctx, queue.groupOf(*c.key.Load()), c.key.Load().subnet.String())
 	if err != nil {
 		return nil, net.ErrClosed
 	}
@@ -81,5 +81,5 @@ func (c *Conn) MarkAuthenticated() {
 		return
 	}
 	c.markAgainAt.Store(int64(now + authenticationInterval))
-	lim.signing.countAuthentication(c.key)
+	lim.signing.countAuthentication(*c.key.Load())
 }

@@ -37,7 +37,7 @@ func AllowLongRequest(r *http.Request) {
 // AwaitClientTurn must precede each request's handler; see connlimit.Conn.AwaitClientTurn.
 func AwaitClientTurn(r *http.Request, client func() netip.Addr) {
 	if conn, ok := r.Context().Value(limitedConnKey{}).(*connlimit.Conn); ok {
-		conn.AwaitClientTurn(client)
+		conn.AwaitClientTurn(r.Context(), client)
 	}
 }
 
