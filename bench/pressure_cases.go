@@ -23,6 +23,7 @@ type pressureCase struct {
 	connections int  // over all servers
 	noControl   bool // Redis cannot be the control
 	memoryMiB   int  // limits.memory; 0 = defaultMemoryMiB
+	behindProxy bool // the nodes trust 127.0.0.1 as a proxy, from which the bystanders connect, too
 	prepare     func(context.Context, *target) (callerFactory, error)
 }
 
@@ -54,6 +55,7 @@ func pressureCases() []pressureCase {
 		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
 		{name: "unknown-keys", connections: 300, noControl: true, prepare: unknownKeys},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
+		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
 	}
 }
 
@@ -308,5 +310,17 @@ func unfinishedBodies(_ context.Context, p *target) (callerFactory, error) {
 			request := encodeRequest("POST", host, "/v1/sessions", "", `{"user":"slow","password":"never sent"}`)
 			return request[:len(request)-1]
 		})
+	}, nil
+}
+
+// proxiedHeaders plays a reverse proxy that forwards one client's requests with too many header fields.
+func proxiedHeaders(_ context.Context, p *target) (callerFactory, error) {
+	request := fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: site\r\nX-Forwarded-For: 203.0.113.1\r\n", forwardauth.Path)
+	for i := range 1500 {
+		request = fmt.Appendf(request, "F%d: v\r\n", i)
+	}
+	request = append(request, "\r\n"...)
+	return func(nth int) *caller {
+		return &caller{address: p.apis[nth%len(p.apis)], request: func(int) []byte { return request }, read: httpResponse}
 	}, nil
 }
