@@ -22,19 +22,20 @@ type LoginPolicySettings struct {
 // LoginPolicySettings returns the parameters for a user's login under the named policy; "" = the user's first policy.
 func (m *Machine) LoginPolicySettings(user, policy string) LoginPolicySettings {
 	return withReadLock(m, func(s *state) LoginPolicySettings {
-		if policy == "" {
-			if slot := s.users.find(user); slot != 0 {
-				if userPolicies := s.arena.Get(s.users.at(slot).policies); len(userPolicies) > 0 {
-					return loginPolicySettingsOf(s.policies.at(userPolicies[0]).Policy)
-				}
-			}
-			policy = session.DefaultPolicyName
-		}
-		if _, p := s.policies.find(policy); p != nil {
+		if _, p := s.findLoginPolicy(s.users.find(user), policy); p != nil {
 			return loginPolicySettingsOf(p.Policy)
 		}
 		return loginPolicySettingsOf(contract.DefaultPolicy())
 	})
+}
+
+// findLoginPolicy returns the named policy, or nil. "" names the user's first policy, or else the default one. user may
+// be 0.
+func (s *state) findLoginPolicy(user userSlot, name string) (uint8, *policy) {
+	if userPolicies := s.users.policiesOf(user); name == "" && len(userPolicies) > 0 {
+		return userPolicies[0], s.policies.at(userPolicies[0])
+	}
+	return s.policies.find(cmp.Or(name, session.DefaultPolicyName))
 }
 
 func loginPolicySettingsOf(p session.Policy) LoginPolicySettings {
@@ -46,15 +47,12 @@ func loginPolicySettingsOf(p session.Policy) LoginPolicySettings {
 // choosePolicy selects the session's policy. Users choose among their own policies, and admins among all. For a trusted
 // login, see mayActUnderPolicy.
 func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginRequest) *session.Error {
-	userPolicies := s.users.policiesOf(l.user)
-	if c.Policy == "" && len(userPolicies) > 0 {
-		l.policy = userPolicies[0]
-	} else if index, p := s.policies.find(cmp.Or(c.Policy, session.DefaultPolicyName)); p != nil {
-		l.policy = index
-	} else {
+	index, p := s.findLoginPolicy(l.user, c.Policy)
+	if p == nil {
 		return contract.ErrLoginPolicyUnknown()
 	}
-	name := s.policies.at(l.policy).Name
+	l.policy = index
+	name, userPolicies := p.Name, s.users.policiesOf(l.user)
 	switch {
 	case c.External.GetGrantsPolicy():
 	case c.Trusted:

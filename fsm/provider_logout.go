@@ -44,14 +44,10 @@ func (s *state) revokeIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 	if err != nil {
 		return err
 	}
-	hash := subject
-	if sid != (contract.ProviderIdentityHash{}) {
-		hash = sid
-	}
 	if by.isAdmin() {
 		s.suspendSiteKeys(s.users.bySubject[subject]) // also if the user has no session
 	}
-	count, more := s.revokeByProviderIdentity(by, hash)
+	count, more := s.revokeByProviderIdentity(by, revokedIdentity(c))
 	for _, name := range c.RealmUsers {
 		count += s.revokeAppUser(name)
 	}
@@ -61,6 +57,11 @@ func (s *state) revokeIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 	table.SetCount(r, count)
 	r.More = more
 	return nil
+}
+
+// revokedIdentity returns the hash of the provider's session if the command names one, and otherwise of its subject.
+func revokedIdentity(c *fsmpb.RevokeIdentity) contract.ProviderIdentityHash {
+	return cmp.Or(identityHash(c.GetSidHash()), identityHash(c.GetSubjectHash()))
 }
 
 // revokeAppUser revokes the sessions of an application user and returns their number.
@@ -81,12 +82,13 @@ func (s *state) revokeByProviderIdentity(by caller, hash contract.ProviderIdenti
 		return 0, false
 	}
 	mayRevoke := func(slot sessionSlot) bool { return s.mayRevokeByIdentity(by, slot) }
-	first := s.sessions.n
+	first, from := s.sessions.n, providerIdentityIndexEntry{hash: hash}
 	for first-s.sessions.n < MaxIdentityRevocations {
-		slot := s.sessions.findByProviderIdentity(hash, mayRevoke)
+		slot := s.sessions.findByProviderIdentity(from, mayRevoke)
 		if slot == 0 {
 			return count, false
 		}
+		from.seq = s.sessions.at(slot).seq // or each removal would examine the spared sessions again
 		if !s.isActive(slot) {
 			s.removeEndedSession(slot)
 			continue
@@ -98,7 +100,7 @@ func (s *state) revokeByProviderIdentity(by caller, hash contract.ProviderIdenti
 		s.removeSession(slot, CauseProvider)
 		count += uint64(before - s.sessions.n)
 	}
-	return count, s.sessions.findByProviderIdentity(hash, mayRevoke) != 0
+	return count, s.sessions.findByProviderIdentity(from, mayRevoke) != 0
 }
 
 // mayRevokeByIdentity reports whether a logout that the caller forwards ends a session. A service can name any subject
@@ -131,16 +133,15 @@ func newProviderIdentityIndex() *btree.BTreeG[providerIdentityIndexEntry] {
 	})
 }
 
-// findByProviderIdentity returns the oldest session with an identity hash that matches, or 0.
+// findByProviderIdentity returns the oldest matching session with the hash of from and at least its seq, or 0.
 func (ss *sessionTable) findByProviderIdentity(
-	hash contract.ProviderIdentityHash, matches func(sessionSlot) bool,
+	from providerIdentityIndexEntry, matches func(sessionSlot) bool,
 ) (slot sessionSlot) {
-	ss.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash},
-		func(i providerIdentityIndexEntry) bool {
-			if i.hash == hash && matches(ss.order.Find(i.seq)) {
-				slot = ss.order.Find(i.seq)
-			}
-			return i.hash == hash && slot == 0
-		})
+	ss.identities.AscendGreaterOrEqual(from, func(i providerIdentityIndexEntry) bool {
+		if i.hash == from.hash && matches(ss.order.Find(i.seq)) {
+			slot = ss.order.Find(i.seq)
+		}
+		return i.hash == from.hash && slot == 0
+	})
 	return slot
 }

@@ -16,6 +16,7 @@ const (
 	groupRequests    = "requests"     // all other requests by REST, forward auth, pages and compatibility protocols
 	groupTouches     = "touches"      // in no queue; see TouchFlow
 	groupCluster     = "cluster"      // the nodes' own writes, such as queued touches, and those of operators
+	groupRemovals    = "removals"     // see WithRemovalWork
 )
 
 // Flow names the share of the log that a command uses. Groups have equal shares, and so do the owners within a group.
@@ -72,12 +73,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 
 // keyOf returns the hash of the key that a client presented for a command, or nil, and the command's caller, or nil.
 func keyOf(c *fsmpb.Command) (hash []byte, caller *fsmpb.Caller) {
-	m := c.ProtoReflect()
-	field := m.WhichOneof(m.Descriptor().Oneofs().ByName("kind"))
-	if field == nil {
-		return nil, nil
-	}
-	kind := m.Get(field).Message().Interface()
+	kind := c.KindMessage()
 	if authorized, ok := kind.(interface{ GetCaller() *fsmpb.Caller }); ok {
 		caller = authorized.GetCaller()
 	}

@@ -49,3 +49,16 @@ func declaredWork(ctx context.Context) time.Duration {
 	work, _ := ctx.Value(workKey{}).(time.Duration)
 	return work
 }
+
+type removalWorkKey struct{}
+
+// WithRemovalWork adds fsm.Machine.RemovalWork to the work of a Submit with the returned context. The leader holds back
+// whole groups for their work, so such commands form a group of their own, apart from ordinary logins and logouts.
+func WithRemovalWork(ctx context.Context, work time.Duration) context.Context {
+	return context.WithValue(ctx, removalWorkKey{}, work)
+}
+
+func declaredRemovalWork(ctx context.Context) time.Duration {
+	work, _ := ctx.Value(removalWorkKey{}).(time.Duration)
+	return work
+}

@@ -97,8 +97,12 @@ func (o *CommandOutbox) newPendingCommand(ctx context.Context, c *fsmpb.Command)
 		)
 	}
 	deadline, _ := ctx.Deadline()
+	flow, removalWork := o.config.Classify(c), declaredRemovalWork(ctx)
+	if removalWork > 0 {
+		flow.Group = groupRemovals
+	}
 	return &pendingCommand{
-		encoded: encoded, flow: o.config.Classify(c), work: declaredWork(ctx), arrival: time.Now(), deadline: deadline,
+		encoded: encoded, flow: flow, work: declaredWork(ctx) + removalWork, arrival: time.Now(), deadline: deadline,
 		done: make(chan commandResult, 1),
 	}, nil
 }

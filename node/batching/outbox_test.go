@@ -120,6 +120,24 @@ func TestOutbox_GroupsShareOnlyTheLastBatch(t *testing.T) {
 	}
 }
 
+func TestOutbox_LargeRemovalsAreNotInGroupOfLogouts(t *testing.T) {
+	t.Parallel()
+	groups := make(chan string, 2)
+	o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+		groups <- b.Group()
+		b.MarkSent().Complete(1, make([]*fsmpb.Result, 1))
+	})
+	for _, work := range []time.Duration{0, time.Millisecond} {
+		ctx := batching.WithRemovalWork(t.Context(), work)
+		if _, _, err := o.Submit(ctx, write("revocations/ann", 10)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if logout, large := <-groups, <-groups; logout != "revocations" || large == logout {
+		t.Errorf("got the groups %q and %q", logout, large)
+	}
+}
+
 func TestOutbox_RejectsInvalidCommand(t *testing.T) {
 	t.Parallel()
 	invalid := session.Invalid("", "the command is invalid")

@@ -39,6 +39,7 @@ type Log struct {
 
 	flushTouches func(context.Context) error
 	readIndexes  atomic.Int64
+	workNS       atomic.Int64
 
 	entry   sync.Mutex // held while an entry is applied
 	members []session.Member
@@ -81,6 +82,7 @@ func newLog(o Options, applied func(*fsm.ApplyResult), before *Log) *Log {
 // deliver applies a command as one entry.
 func (l *Log) deliver(b *batching.Batch) {
 	commands := b.MarkSent()
+	l.workNS.Add(int64(commands.Work()))
 	if l.remaining.Add(-1) < 0 {
 		l.blocked.Add(1)
 		<-l.release
@@ -200,6 +202,9 @@ func (l *Log) ConfirmRead(context.Context) (uint64, int64, error) {
 
 // ReadIndexes returns the number of calls of ConfirmRead.
 func (l *Log) ReadIndexes() int64 { return l.readIndexes.Load() }
+
+// DeclaredWork returns the sum of batching.WithWork over the commands that were sent.
+func (l *Log) DeclaredWork() time.Duration { return time.Duration(l.workNS.Load()) }
 
 // Staleness implements wiring.Log.
 func (l *Log) Staleness() (time.Duration, bool) { return l.age, true }

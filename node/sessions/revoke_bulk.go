@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	// revokeBatchSize is the number of sessions per command of a revocation by filter.
-	revokeBatchSize = fsm.MaxRevokeIDs
 	// maxConcurrentRevokes is high enough to fill log entries and low enough to leave capacity for other writes.
 	maxConcurrentRevokes = 32
 	// maxUserRevokesByID is the number of sessions above which a filter for one user revokes them in one log entry. An
@@ -62,7 +60,7 @@ func (s *RevocationService) revokeByIDs(
 	ctx context.Context, p *access.Principal, ids []session.ID, own bool, meta session.ResponseMeta,
 ) (session.RevokeResult, error) {
 	if !p.IsOperator() && !slices.Contains(p.Session().Roles, session.RoleAdmin) {
-		for part := range slices.Chunk(ids, revokeBatchSize) { // before the first batch; apply checks each one again
+		for part := range slices.Chunk(ids, fsm.MaxRevokeIDs) { // before the first batch; apply checks each one again
 			if s.fsm.HasPrivilegedSession(part, p.Session().User) {
 				return session.RevokeResult{}, contract.ErrPrivilegedTarget()
 			}
@@ -71,8 +69,10 @@ func (s *RevocationService) revokeByIDs(
 	r := &bulkRevocation{
 		core: s.core, caller: p.CallerOrOwner(contract.ScopeRevoke), done: session.RevokeResult{ResponseMeta: meta},
 	}
-	for part := range slices.Chunk(ids, revokeBatchSize) {
-		r.startBatch(ctx, part)
+	for len(ids) > 0 {
+		n := s.fsm.RevocationBatchLen(ids)
+		r.startBatch(ctx, ids[:n])
+		ids = ids[n:]
 	}
 	if err := r.wait(); err != nil {
 		return session.RevokeResult{}, ErrPartlyRevoked(err, r.done.Count)

@@ -39,6 +39,51 @@ func TestRevokeSessions_ManyOfOneUserNeedOneEntry(t *testing.T) {
 	}
 }
 
+// loginsWithDelegations creates n sessions of one user and identity, each with all the delegated sessions it may have.
+func loginsWithDelegations(t *testing.T, s *nodetest.Server, n int, id session.ProviderIdentity) (ids []session.ID) {
+	t.Helper()
+	for range n {
+		login := session.Login{User: "ada", Trusted: true, Identity: &id}
+		parent, err := s.Login(t.Context(), contract.Call{Operator: true}, login)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range contract.MaxDelegatedSessions {
+			_, err := s.Delegate(t.Context(), contract.Call{Key: parent.Key}, session.DelegationRequest{Label: "job"})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		ids = append(ids, parent.ID)
+	}
+	return ids
+}
+
+func TestRevokeIdentity_DeclaresItsWork(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	identity := session.ProviderIdentity{Issuer: "https://id.example.org", Subject: "ada"}
+	loginsWithDelegations(t, s, 2, identity)
+	logout := contract.ProviderLogout{ProviderIdentity: identity}
+	if _, err := s.RevokeIdentity(t.Context(), contract.Call{Operator: true}, logout); err != nil {
+		t.Fatal(err)
+	}
+	if s.Log.DeclaredWork() == 0 {
+		t.Error("the revocation of 130 sessions declared no work")
+	}
+}
+
+func TestRevokeSessions_BatchesCountDelegatedSessions(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	ids := loginsWithDelegations(t, s, 10, session.ProviderIdentity{Issuer: "https://id.example.org", Subject: "ada"})
+	before := s.Log.AppliedIndex()
+	got, err := s.RevokeListed(t.Context(), ids)
+	if entries := s.Log.AppliedIndex() - before; err != nil || got.Count != 650 || entries != 2 {
+		t.Errorf("got %d revoked sessions in %d entries and %v, want 650 in 2", got.Count, entries, err)
+	}
+}
+
 // A bulk revocation takes several commands. When the quorum is lost, some are applied, some may be, and others were
 // never sent. The error must not claim that nothing was changed.
 func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {

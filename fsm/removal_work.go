@@ -1,0 +1,145 @@
+package fsm
+
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// A short command can remove hundreds of sessions, and any that removes one also removes its delegated sessions. The
+// node that submits a command estimates that work from its own state. A client can exceed the estimate by the sessions
+// that it creates meanwhile, but each of those costs it a write.
+
+const (
+	// workPerRemoval is the processor time for removing one session. BenchmarkRevokeSessions measures 5 µs in a small
+	// state; the rest allows for a large one, and for the audit line.
+	workPerRemoval = 10 * time.Microsecond
+	// ordinaryRemovals need no estimate. They suffice for the logout of a browser that has visited several sites.
+	ordinaryRemovals = 8
+)
+
+// RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are
+// few. It omits Redis transactions, and evictions other than by a limit on one user's number of sessions.
+func (m *Machine) RemovalWork(c *fsmpb.Command) time.Duration {
+	if c.GetTransact() != nil {
+		return 0
+	}
+	message := c.KindMessage()
+	removals := withReadLock(m, func(s *state) int { return s.estimateRemovals(message, m.self()) })
+	if removals <= ordinaryRemovals {
+		return 0
+	}
+	return time.Duration(removals) * workPerRemoval
+}
+
+// RevocationBatchLen returns how many of ids belong in the next RevokeSessions, so that it removes about MaxRevokeIDs
+// sessions with the delegated ones. It is at least 1, unless ids is empty.
+func (m *Machine) RevocationBatchLen(ids []session.ID) int {
+	return withReadLock(m, func(s *state) (n int) {
+		for removals := 0; n < len(ids) && removals < MaxRevokeIDs; n++ {
+			removals += max(1, s.sessions.removalsByID(ids[n][:]))
+		}
+		return n
+	})
+}
+
+// estimateRemovals takes the message of a command that node submits. The message may be invalid.
+func (s *state) estimateRemovals(message any, node string) (removals int) {
+	switch c := message.(type) {
+	case *fsmpb.RevokeSession:
+		removals = s.sessions.removalsByID(c.GetId()) + s.removalsByKey(c.GetKeyHash(), node)
+	case *fsmpb.RevokeSessions:
+		for _, id := range c.GetIds() {
+			removals += s.sessions.removalsByID(id)
+		}
+	case *fsmpb.RevokeIdentity:
+		removals = s.sessions.removalsByIdentity(revokedIdentity(c))
+	case *fsmpb.CreateSession:
+		removals = s.removalsByKey(c.GetReplaces(), node) + s.sessions.removalsByID(c.GetRevokeId())
+		removals = max(removals, s.removalsByUserLimit(c)) // a login that removes a session needs no eviction
+	case interface{ GetKeyHash() []byte }:
+		removals = s.removalsBySupersededKey(c.GetKeyHash(), node)
+	}
+	if c, ok := message.(interface{ GetCaller() *fsmpb.Caller }); ok {
+		removals += s.removalsBySupersededKey(c.GetCaller().GetKeyHash(), node)
+	}
+	return removals
+}
+
+// removalsWith returns the number of sessions that end with the one in slot, which may be 0.
+func (ss *sessionTable) removalsWith(slot sessionSlot) int {
+	if slot == 0 {
+		return 0
+	}
+	return 1 + len(ss.delegated[slot])
+}
+
+func (ss *sessionTable) removalsByID(id []byte) int {
+	if len(id) != session.IDBytes {
+		return 0
+	}
+	return ss.removalsWith(ss.findByID(session.ID(id)))
+}
+
+// removalsByIdentity also counts sessions that the command's caller may not revoke.
+func (ss *sessionTable) removalsByIdentity(hash contract.ProviderIdentityHash) (removals int) {
+	ss.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash}, func(e providerIdentityIndexEntry) bool {
+		if e.hash != hash {
+			return false
+		}
+		removals += ss.removalsWith(ss.order.Find(e.seq))
+		return removals < MaxIdentityRevocations
+	})
+	return removals
+}
+
+// findPresentedKey is findSessionAndKeyState for a hash of any length.
+func (s *state) findPresentedKey(hash []byte, node string) (sessionSlot, keyState) {
+	if len(hash) != len(session.KeyHash{}) {
+		return 0, keyUnknown
+	}
+	return s.findSessionAndKeyState(session.KeyHash(hash), node)
+}
+
+// removalsByKey returns the number of sessions that a logout with a key removes.
+func (s *state) removalsByKey(hash []byte, node string) int {
+	slot, _ := s.findPresentedKey(hash, node)
+	if slot == 0 {
+		return 0
+	}
+	return s.sessions.removalsWith(s.sessions.browserSessionOf(slot))
+}
+
+// removalsBySupersededKey returns the number of sessions that any use of a key removes. A rotated key counts during its
+// grace period, which may end before the command is applied.
+func (s *state) removalsBySupersededKey(hash []byte, node string) int {
+	slot, state := s.findPresentedKey(hash, node)
+	if state == keyCurrent {
+		return 0
+	}
+	return s.sessions.removalsWith(slot)
+}
+
+// removalsByUserLimit bounds the sessions that a login evicts because of its policy's limit for one user. The limit
+// counts no delegated sessions, so any of the user's sessions beyond it may be those of the evicted one.
+func (s *state) removalsByUserLimit(c *fsmpb.CreateSession) int {
+	user := s.users.find(c.GetUser())
+	if user == 0 {
+		return 0
+	}
+	limit := 0
+	switch _, p := s.findLoginPolicy(user, c.GetPolicy()); {
+	case p == nil:
+	case p.SingleSession:
+		limit = 1
+	case p.OnLimit.Evicts():
+		limit = p.MaxSessionsPerUser
+	}
+	if limit == 0 {
+		return 0
+	}
+	stored := int(s.sessions.treap(ofUser).size(*s.users.links.At(user).treapRoot(false)))
+	return min(1+contract.MaxDelegatedSessions, max(0, 1+stored-limit))
+}

@@ -1,0 +1,121 @@
+package fsm_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// loginWithDelegations creates n sessions of one provider identity, each with that many delegated ones.
+func (l *log) loginWithDelegations(n, delegated int) (parents []session.ID) {
+	for i := range n {
+		parent := 1 + i*(1+delegated)
+		c := trustedLogin(parent, "ann")
+		c.SubjectHash = identityOf(1)
+		l.must(create(c))
+		for child := range delegated {
+			l.must(delegate(delegation(parent, parent+1+child)))
+		}
+		parents = append(parents, idOf(parent))
+	}
+	return parents
+}
+
+func revokeIDs(ids []session.ID) *fsmpb.Command {
+	c := &fsmpb.RevokeSessions{Caller: system()}
+	for _, id := range ids {
+		c.Ids = append(c.Ids, bytesOf(id))
+	}
+	return revokeMany(c)
+}
+
+func TestRemovalWork_IsProportionalToRemovedSessions(t *testing.T) {
+	t.Parallel()
+	const newKey = 100_000
+	first, firstKey := bytesOf(idOf(1)), bytesOf(keyOf(1))
+	login := func(change func(*fsmpb.CreateSession)) *fsmpb.Command {
+		c := trustedLogin(newKey, "ann")
+		change(c)
+		return create(c)
+	}
+	single, limited := timers("default", 60_000, 0, 0), timers("default", 60_000, 0, 0)
+	single.SingleSession = ptr(true)
+	limited.MaxSessionsPerUser, limited.OnLimit = ptr(uint32(1)), oldest
+	rotation := rotationRequest(1, newKey)
+	for name, c := range map[string]struct {
+		before  *fsmpb.Command // may be nil
+		command *fsmpb.Command
+	}{
+		"logout":         {nil, revokeKey(1)},
+		"by id":          {nil, revoke(&fsmpb.RevokeSession{Id: first, Caller: system()})},
+		"by filter":      {nil, revokeIDs([]session.ID{idOf(1)})},
+		"by identity":    {nil, endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: system()})},
+		"replaced":       {nil, login(func(c *fsmpb.CreateSession) { c.Replaces = firstKey })},
+		"chosen":         {nil, login(func(c *fsmpb.CreateSession) { c.RevokeId = first })},
+		"single session": {putPolicy(single), create(trustedLogin(newKey, "ann"))},
+		"evicted":        {putPolicy(limited), create(trustedLogin(newKey, "ann"))},
+		"superseded key": {rotate(rotation), rotate(rotationRequest(1, newKey+1))},
+		"superseded caller": {
+			rotate(rotation), revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: &fsmpb.Caller{KeyHash: firstKey}}),
+		},
+	} {
+		for delegated, want := range map[int]time.Duration{7: 0, 8: 90 * time.Microsecond, 64: 650 * time.Microsecond} {
+			l := newLog(t, fsm.Options{})
+			l.loginWithDelegations(1, delegated)
+			if got := l.m.RemovalWork(create(trustedLogin(newKey, "ann"))); got != 0 {
+				t.Errorf("a login that removes nothing: got %v", got)
+			}
+			if c.before != nil {
+				l.must(c.before)
+				l.clock += 50_000 // beyond the grace period of a rotation
+			}
+			if got := l.m.RemovalWork(c.command); got != want {
+				t.Errorf("%s, %d delegated sessions: got %v, want %v", name, delegated, got, want)
+			}
+			l.apply(c.command)
+			if _, found := l.m.SessionByKey(keyOf(2)); found {
+				t.Errorf("%s: the command left a delegated session", name)
+			}
+		}
+	}
+}
+
+func TestRemovalWork_FollowsLimitOfIdentityRevocation(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.loginWithDelegations(20, contract.MaxDelegatedSessions)
+	revocation := endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: system()})
+	got := l.m.RemovalWork(revocation)
+	if r := l.must(revocation); !r.More || got != time.Duration(r.GetCount())*10*time.Microsecond {
+		t.Errorf("got %v for the result %v", got, r)
+	}
+}
+
+func TestRevocationBatchLen_CountsDelegatedSessions(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	parents := l.loginWithDelegations(10, 63)
+	if got := l.m.RevocationBatchLen(parents); got != fsm.MaxRevokeIDs/64 {
+		t.Errorf("got a batch of %d sessions with 63 delegated ones each, want %d", got, fsm.MaxRevokeIDs/64)
+	}
+	if got := l.m.RevocationBatchLen(make([]session.ID, 1000)); got != fsm.MaxRevokeIDs {
+		t.Errorf("got a batch of %d unknown ids, want %d", got, fsm.MaxRevokeIDs)
+	}
+}
+
+func BenchmarkRevokeSessions(b *testing.B) {
+	l := newLog(b, fsm.Options{Events: true})
+	var declared time.Duration
+	for b.Loop() {
+		b.StopTimer()
+		revocation := revokeIDs(l.loginWithDelegations(fsm.MaxRevokeIDs, 0))
+		declared = l.m.RemovalWork(revocation)
+		b.StartTimer()
+		l.must(revocation)
+	}
+	b.ReportMetric(float64(declared.Nanoseconds()), "declared-ns/op")
+}
