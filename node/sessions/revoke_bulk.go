@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// maxConcurrentRevokes is high enough to fill log entries and low enough to leave capacity for other writes.
-	maxConcurrentRevokes = 32
+	// maxConcurrentRevokes is the full batches that a node sends at once, and one that waits. A longer backlog would be
+	// shed long before the request's deadline.
+	maxConcurrentRevokes = 5
 	// maxUserRevokesByID is the number of sessions above which a filter for one user revokes them in one log entry. An
 	// application can give a user more sessions than can be revoked by id within the request timeout.
 	maxUserRevokesByID = 10_000
