@@ -60,6 +60,7 @@ func (c *Conn) awaitTurnForHeader(turns *fairqueue.Turns) error {
 	if earlier := c.header.Load(); earlier != nil {
 		cohort = earlier.cohort
 	}
+	defer c.loseProtectionIfSlow()()
 	began := time.Now()
 	err := c.awaitTurnAsMember(turns, cohort)
 	c.excludeFromReadDeadline(began) // or a flood would time out and return without ever reaching AwaitClientTurn
@@ -81,7 +82,10 @@ func (c *Conn) AwaitClientTurn(ctx context.Context, client func() netip.Addr) {
 	if header == nil {
 		return
 	}
-	release, err := c.acquireForwardedSlot(ctx, client())
+	defer c.loseProtectionIfSlow()()
+	address := client()
+	allocation, subnet := clientnet.Allocation(address).String(), clientnet.Subnet(address).String()
+	release, err := c.limiter.forwardedSlots.AcquireAsMember(ctx, allocation, subnet)
 	if err != nil {
 		return
 	}
@@ -89,16 +93,24 @@ func (c *Conn) AwaitClientTurn(ctx context.Context, client func() netip.Addr) {
 	_ = c.awaitTurn(header.turns)
 }
 
-// acquireForwardedSlot lets the connection be evicted while it waits, or a flood would fill the port with protected
-// connections, and displace those of the proxy's other clients.
-func (c *Conn) acquireForwardedSlot(ctx context.Context, client netip.Addr) (release func(), err error) {
-	slots, allocation := c.limiter.forwardedSlots, clientnet.Allocation(client).String()
-	if release, ok := slots.TryAcquire(allocation); ok {
-		return release, nil
+// loseProtectionIfSlow calls BeginWait if Limits.SlowRequest passes before done is called. A flood would otherwise fill
+// the port with protected connections that wait for their turns, and displace those of the proxy's other clients.
+func (c *Conn) loseProtectionIfSlow() (done func()) {
+	limit := c.limiter.limits.SlowRequest
+	if limit == 0 {
+		return func() {}
 	}
-	c.BeginWait()
-	defer c.EndWait()
-	return slots.AcquireAsMember(ctx, allocation, clientnet.Subnet(client).String())
+	began := make(chan struct{})
+	timer := time.AfterFunc(limit, func() {
+		c.BeginWait()
+		close(began)
+	})
+	return func() {
+		if !timer.Stop() {
+			<-began
+			c.EndWait()
+		}
+	}
 }
 
 // awaitTurnForRejectedHeader precedes a write. A response without a call of AwaitClientTurn rejects a header that could

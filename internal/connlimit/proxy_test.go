@@ -118,11 +118,13 @@ func TestProxy_FloodWaitsBehindItsOwnRequests(t *testing.T) {
 	}
 }
 
+const slowRequest = 250 * time.Millisecond
+
 // waitingRequests returns a proxy's port with one idle connection, which is the oldest, and n parsed requests of one
 // client, which the busy node does not serve. The port has room for one more connection.
 func waitingRequests(ctx context.Context, t *testing.T, n int) (p port, returned *atomic.Int64) {
 	var isBusy atomic.Bool
-	p = newPort(t, connlimit.Limits{Total: n + 2, Trusted: trustAll, Yield: func() {
+	p = newPort(t, connlimit.Limits{Total: n + 2, Trusted: trustAll, SlowRequest: slowRequest, Yield: func() {
 		if isBusy.Load() {
 			<-t.Context().Done()
 		}
@@ -146,14 +148,31 @@ func waitingRequests(ctx context.Context, t *testing.T, n int) (p port, returned
 	return p, returned
 }
 
-func TestProxy_RequestsThatWaitBehindTheirOwnAreEvictedFirst(t *testing.T) {
+func TestProxy_SlowWaitForClientTurnIsEvictedFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p, _ := waitingRequests(t.Context(), t, 40)
+		p, _ := waitingRequests(t.Context(), t, 1)
+		time.Sleep(2 * slowRequest)
 		p.connect("last", "192.0.2.1")
 		p.connect("beyond the limit", "192.0.2.1")
-		p.wantClosed("32")
+		p.wantClosed("0")
 	})
+}
+
+func TestProxy_OnlySlowWaitForHeaderTurnIsEvictedFirst(t *testing.T) {
+	t.Parallel()
+	for wait, victim := range map[time.Duration]string{slowRequest / 2: "idle", 2 * slowRequest: "waiting"} {
+		synctest.Test(t, func(t *testing.T) {
+			busy := func() { <-t.Context().Done() }
+			p := newPort(t, connlimit.Limits{Total: 2, Trusted: trustAll, SlowRequest: slowRequest, Yield: busy})
+			p.connect("idle", "192.0.2.1")
+			waiting := p.connect("waiting", "192.0.2.1")
+			go func() { _ = read(waiting, 4096) }()
+			time.Sleep(wait)
+			p.connect("beyond the limit", "192.0.2.1")
+			p.wantClosed(victim)
+		})
+	}
 }
 
 func TestProxy_AbandonedRequestsStopWaitingBehindTheirOwn(t *testing.T) {

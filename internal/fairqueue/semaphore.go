@@ -92,17 +92,6 @@ func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (r
 	return granted.release, nil
 }
 
-// TryAcquire is Acquire without a wait. It reports whether flow got a slot.
-func (s *Semaphore) TryAcquire(flow string) (release func(), ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.mayRunLocked(flow) {
-		return nil, false
-	}
-	s.takeSlotLocked(flow)
-	return (&slot{semaphore: s, flow: flow}).release, true
-}
-
 // acquire takes a slot, which the caller must release. The handover is nil if the slot was free.
 func (s *Semaphore) acquire(ctx context.Context, flow, member string) (*handover, error) {
 	request, admitted := s.takeSlotOrEnqueue(ctx, flow, member)
