@@ -39,7 +39,8 @@ const (
 //     user's next attempts. Unknown networks of busy allocations have separate tiers.
 //  3. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
 //     within a subnet (address, /64), and the users within a network. A user can make many networks known, so from the
-//     third on, one user's checks share a single turn.
+//     third on, one user's checks share a single turn. Only two of them run at a time, or they would fill the Hasher's
+//     queue, which has no shares.
 //  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
 //
@@ -57,6 +58,7 @@ type PasswordCheckQueue struct {
 	waiting    fairqueue.Queue[any, *waiter]
 	busy       map[userAndSubnet]int // running checks and calls of Exclude; no zero values
 	pending    map[string]int        // waiting and running checks, by user
+	known      map[string]int        // running checks from known networks, by user; no zero values
 	recent     fairqueue.RecentAttempts
 	resets     *simplelru.LRU[string, time.Time] // by user
 }
@@ -107,7 +109,7 @@ func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
 		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]int{}, pending: map[string]int{},
-		resets: resets,
+		known: map[string]int{}, resets: resets,
 	}
 }
 
@@ -209,7 +211,8 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 // repeatedNames takes the place of an allocation in the paths of users who have many pending checks.
 type repeatedNames struct{}
 
-// maxSharesPerUser is how many pending checks of one user count towards their subnets.
+// maxSharesPerUser is how many pending checks of one user count towards their subnets, and how many can run from known
+// networks.
 const maxSharesPerUser = 2
 
 // checkTier is a group of subnets that share their turns.
@@ -237,20 +240,31 @@ func (q *PasswordCheckQueue) rejectLocked(w *waiter) {
 }
 
 // forgetLocked ends a pending check.
-func (q *PasswordCheckQueue) forgetLocked(w *waiter) {
-	q.pending[w.user]--
-	if q.pending[w.user] == 0 {
-		delete(q.pending, w.user)
+func (q *PasswordCheckQueue) forgetLocked(w *waiter) { decrement(q.pending, w.user) }
+
+// decrement lowers a count, and deletes it at zero.
+func decrement[K comparable](counts map[K]int, key K) {
+	counts[key]--
+	if counts[key] == 0 {
+		delete(counts, key)
 	}
 }
 
 func (q *PasswordCheckQueue) canRunLocked(w *waiter) bool {
-	return q.busy[w.userAndSubnet] == 0 && q.free > 0 && (w.known || q.unknown < q.maxUnknown)
+	switch {
+	case q.busy[w.userAndSubnet] > 0 || q.free == 0:
+		return false
+	case w.known:
+		return q.known[w.user] < maxSharesPerUser
+	}
+	return q.unknown < q.maxUnknown
 }
 
 func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 	q.free--
-	if !w.known {
+	if w.known {
+		q.known[w.user]++
+	} else {
 		q.unknown++
 		q.recent.Add(w.subnet)
 	}
@@ -275,7 +289,9 @@ func (q *PasswordCheckQueue) release(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.free++
-	if !w.known {
+	if w.known {
+		decrement(q.known, w.user)
+	} else {
 		q.unknown--
 	}
 	q.forgetLocked(w)
@@ -284,10 +300,7 @@ func (q *PasswordCheckQueue) release(w *waiter) {
 
 // endBusyLocked undoes one count in busy, and admits the next waiters.
 func (q *PasswordCheckQueue) endBusyLocked(key userAndSubnet) {
-	q.busy[key]--
-	if q.busy[key] == 0 {
-		delete(q.busy, key)
-	}
+	decrement(q.busy, key)
 	for next := q.nextRunnableLocked(); next != nil; next = q.nextRunnableLocked() {
 		q.waiting.Serve(next)
 		q.admitLocked(next.Value)

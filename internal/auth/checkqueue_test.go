@@ -179,10 +179,8 @@ func TestCheckQueue_ReservesSlotsForUnknownNetworks(t *testing.T) {
 		for i := range 400 {
 			go func() {
 				known := i%2 == 0
-				done, err := queue.Acquire(
-					t.Context(),
-					auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}), User: "ann", Known: known},
-				)
+				address := netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1})
+				done, err := queue.Acquire(t.Context(), auth.Caller{Address: address, User: fmt.Sprint(i), Known: known})
 				if err != nil {
 					t.Error(err)
 					return
@@ -342,6 +340,35 @@ func TestCheckQueue_SerializesUserPerSubnet(t *testing.T) {
 }
 
 // A user is busy for the duration of a check, and only in its subnet.
+func TestCheckQueue_OneUserRunsTwoChecksFromKnownNetworks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(8, 64)
+		running := make(chan func(), 8)
+		for i := range 8 {
+			go func() {
+				c := auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i), 0, 1}), User: "mal", Known: true}
+				if done, err := queue.Acquire(t.Context(), c); err == nil {
+					running <- done
+				}
+			}()
+		}
+		for _, wantWaiting := range []int{6, 5} {
+			synctest.Wait()
+			if len(running) != 2 || queue.WaiterCount() != wantWaiting {
+				t.Fatalf("%d checks run and %d wait, want 2 and %d", len(running), queue.WaiterCount(), wantWaiting)
+			}
+			(<-running)()
+		}
+		for _, c := range []auth.Caller{{User: "ann", Known: true}, {User: "mal"}} {
+			c.Address = at("192.0.2.1")
+			if err := check(t.Context(), queue, c); err != nil {
+				t.Errorf("%+v: %v", c, err)
+			}
+		}
+	})
+}
+
 func TestCheckQueue_Busy(t *testing.T) {
 	t.Parallel()
 	queue := auth.NewPasswordCheckQueue(2, 2)
