@@ -612,6 +612,27 @@ func TestHasher_SlotRestsOnlyOnBusyNode(t *testing.T) {
 	}
 }
 
+func TestCheckQueue_FewChecksOfUnknownNetworksWaitForTheirHash(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cheap := auth.Argon2Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
+		h, err := auth.NewHasher(auth.HasherConfig{Params: cheap, Concurrent: 2})
+		if err != nil {
+			t.Fatal(err)
+		}
+		queue, _ := auth.LoginThrottle{PerNode: 64}.NewPasswordCheckQueues(h, nil)
+		for i := range 10 {
+			go func() {
+				_, _ = queue.Acquire(t.Context(), auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i), 0, 1})})
+			}()
+		}
+		synctest.Wait()
+		if running := 10 - queue.WaiterCount(); running != 3 {
+			t.Errorf("%d checks run for the one hash slot of unknown networks, want 3", running)
+		}
+	})
+}
+
 func TestHasher_UnknownNetworksLeaveOneSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

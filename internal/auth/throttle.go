@@ -80,6 +80,10 @@ func (t LoginThrottle) ThrottledError(byUser bool, wait time.Duration) *session.
 // lets the next attempts be written to the log while the CPUs hash the current ones.
 const checksPerHash = 4
 
+// unknownChecksPerHash is checksPerHash for unknown networks, which get one check more in all. A running check waits for
+// its hash in no fair order, so each further one lets a flood delay all logins from new networks.
+const unknownChecksPerHash = 2
+
 // NewPasswordCheckQueues returns the queues for local password checks and for directory checks, which are separate so
 // that a slow directory does not delay other logins. The latter admits only as many checks as the authenticators can
 // run, because their own queues are not fair.
@@ -89,6 +93,7 @@ func (t LoginThrottle) NewPasswordCheckQueues(h *Hasher, external []Authenticato
 		remoteChecks += a.MaxConcurrency()
 	}
 	local = NewPasswordCheckQueue(checksPerHash*h.MaxConcurrency(), t.PerNode)
+	local.maxUnknown = min(local.maxUnknown, 1+unknownChecksPerHash*cap(h.unknownSlots))
 	remote = NewPasswordCheckQueue(remoteChecks, t.PerNode)
 	return local, remote
 }
