@@ -16,8 +16,8 @@ const (
 	// workPerRemoval is the processor time for removing one session. BenchmarkRevokeSessions measures 5 µs in a small
 	// state; the rest allows for a large one, and for the audit line.
 	workPerRemoval = 10 * time.Microsecond
-	// ordinaryRemovals need no estimate. They suffice for the logout of a browser that has visited several sites.
-	ordinaryRemovals = 8
+	// ordinaryRemovals need no estimate. They suffice for the logout of a browser that has visited two sites.
+	ordinaryRemovals = 3
 )
 
 // RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are

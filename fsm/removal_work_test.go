@@ -63,7 +63,7 @@ func TestRemovalWork_IsProportionalToRemovedSessions(t *testing.T) {
 			rotate(rotation), revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: &fsmpb.Caller{KeyHash: firstKey}}),
 		},
 	} {
-		for delegated, want := range map[int]time.Duration{7: 0, 8: 90 * time.Microsecond, 64: 650 * time.Microsecond} {
+		for delegated, want := range map[int]time.Duration{2: 0, 3: 40 * time.Microsecond, 64: 650 * time.Microsecond} {
 			l := newLog(t, fsm.Options{})
 			l.loginWithDelegations(1, delegated)
 			if got := l.m.RemovalWork(create(trustedLogin(newKey, "ann"))); got != 0 {

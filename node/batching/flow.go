@@ -23,9 +23,17 @@ const (
 type Flow struct {
 	Group string
 	Owner fsm.KeyOwner // zero if the command has no known key, like the first step of a login
+	// ServicePolicy is the policy of the key's session if a service has created it. A service can log in any number of
+	// users, so those of one policy count as one owner, within whose share they take turns.
+	ServicePolicy string
 }
 
-func (f Flow) path() []string { return []string{f.Group, f.Owner.Name} }
+func (f Flow) path() []string {
+	if f.ServicePolicy != "" {
+		return []string{f.Group, "\x00" + f.ServicePolicy, f.Owner.Name} // no name begins with a control character
+	}
+	return []string{f.Group, f.Owner.Name, ""}
+}
 
 // IsCluster reports whether f holds the writes of the nodes and of operators.
 func (f Flow) IsCluster() bool { return f.Group == groupCluster }
@@ -48,9 +56,15 @@ func applicationRevocationFlow(owner fsm.KeyOwner) Flow {
 // FlowOf returns the flow of a command.
 func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	key, caller := keyOf(c)
-	var owner fsm.KeyOwner
+	var (
+		owner  fsm.KeyOwner
+		policy string
+	)
 	if len(key) == len(session.KeyHash{}) {
 		owner = m.KeyOwner(session.KeyHash(key))
+		if !owner.IsApplication {
+			policy = m.ServicePolicy(session.KeyHash(key))
+		}
 	}
 	switch {
 	case isRevocation(c) && owner.IsApplication:
@@ -58,7 +72,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	case isRevocation(c) && key != nil && owner == fsm.KeyOwner{}:
 		return Flow{Group: groupUnknownKeys}
 	case isRevocation(c):
-		return Flow{Group: groupRevocations, Owner: owner}
+		return Flow{Group: groupRevocations, Owner: owner, ServicePolicy: policy}
 	case caller.GetSystem() || isMaintenance(c) || isChunkOfImport(c, m):
 		return Flow{Group: groupCluster}
 	case owner.IsApplication:
@@ -66,9 +80,9 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	case key == nil && c.GetCreateSession() != nil:
 		return Flow{Group: groupLogins, Owner: fsm.KeyOwner{Name: c.GetCreateSession().GetUser()}}
 	case isLoginStep(c):
-		return Flow{Group: groupLogins, Owner: owner}
+		return Flow{Group: groupLogins, Owner: owner, ServicePolicy: policy}
 	}
-	return Flow{Group: groupRequests, Owner: owner}
+	return Flow{Group: groupRequests, Owner: owner, ServicePolicy: policy}
 }
 
 // keyOf returns the hash of the key that a client presented for a command, or nil, and the command's caller, or nil.

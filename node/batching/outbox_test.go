@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,14 +24,16 @@ func newOutbox(l batching.Limits, deliver func(*batching.Batch)) *batching.Comma
 	})
 }
 
-// write returns a command of about the given size for a flow such as "requests/ann".
+// write returns a command of about the given size for a flow such as "requests/ann", or "requests/ann@web" with a
+// service's policy.
 func write(flow string, bytes int) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: &fsmpb.Chunk{Owner: []byte(flow), Data: make([]byte, bytes)}}}
 }
 
 func flowOfWrite(c *fsmpb.Command) batching.Flow {
 	group, owner, _ := strings.Cut(string(c.GetChunk().GetOwner()), "/")
-	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: owner}}
+	name, policy, _ := strings.Cut(owner, "@")
+	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: name}, ServicePolicy: policy}
 }
 
 // A timed-out caller returns promptly.
@@ -136,6 +140,33 @@ func TestOutbox_LargeRemovalsAreNotInGroupOfLogouts(t *testing.T) {
 	if logout, large := <-groups, <-groups; logout != "revocations" || large == logout {
 		t.Errorf("got the groups %q and %q", logout, large)
 	}
+}
+
+func TestOutbox_UsersOfOneServiceShareOneTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		limits := defaultLimits()
+		limits.BatchesInFlight, limits.BatchCommands = 1, 1
+		o := newOutbox(limits, newSlowLog().deliver)
+		for i := range 100 {
+			go func() { _, _, _ = o.Submit(t.Context(), write("revocations/"+strconv.Itoa(i)+"@web", 10)) }()
+		}
+		synctest.Wait()
+		began := time.Now()
+		var logouts sync.WaitGroup
+		for range 5 {
+			logouts.Go(func() {
+				if _, _, err := o.Submit(t.Context(), write("revocations/ann", 10)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		logouts.Wait()
+		if took := time.Since(began); took > 30*time.Millisecond {
+			t.Errorf("five writes of 2 ms took %v, want no wait for each of the service's users", took)
+		}
+		time.Sleep(time.Second)
+	})
 }
 
 func TestOutbox_RejectsInvalidCommand(t *testing.T) {

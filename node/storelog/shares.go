@@ -72,13 +72,9 @@ func (l *Log) takeShareFor(c *fsmpb.Command) error {
 // which errs towards an earlier snapshot.
 func (l *Log) takeShares(c *fsmpb.Command, share int64) bool {
 	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
-	var policy string
-	if key := batching.CallerKeyHash(c); len(key) == len(session.KeyHash{}) {
-		policy = l.machine.ServicePolicy(session.KeyHash(key))
-	}
-	if policy == "" {
+	if flow.ServicePolicy == "" {
 		return l.shares.Take(flow, bytes, share)
 	}
-	ofPolicy := batching.Flow{Group: flow.Group + " under policy " + policy}
+	ofPolicy := batching.Flow{Group: flow.Group + " under policy " + flow.ServicePolicy}
 	return l.shares.Take(flow, bytes, share/2) && l.shares.Take(ofPolicy, bytes, share)
 }
