@@ -80,8 +80,8 @@ func (t LoginThrottle) ThrottledError(byUser bool, wait time.Duration) *session.
 // lets the next attempts be written to the log while the CPUs hash the current ones.
 const checksPerHash = 4
 
-// unknownChecksPerHash is checksPerHash for unknown networks, which get one check more in all. A running check waits for
-// its hash in no fair order, so each further one lets a flood delay all logins from new networks.
+// unknownChecksPerHash is checksPerHash for unknown networks, which get one check more in all. A running check waits
+// for its hash in no fair order, so each further one lets a flood delay all logins from new networks.
 const unknownChecksPerHash = 2
 
 // NewPasswordCheckQueues returns the queues for local password checks and for directory checks, which are separate so

@@ -9,9 +9,9 @@ import "net"
 // until SetClient, so the caller must process nothing else before that.
 func (c *Conn) ExpectClient() { c.expectsClient.Store(true) }
 
-// SetClient makes the connection count as a new one from client, for all limits and turns. It then waits for the turn of
-// the input that has been read so far. It returns net.ErrClosed if the connection is closed, as it is if the client's
-// subnet has no room.
+// SetClient makes the connection count as a new one from client, for all limits and turns. It then waits for the turn
+// of the input that has been read so far. It returns net.ErrClosed if the connection is closed, as it is if the
+// client's subnet has no room.
 func (c *Conn) SetClient(client net.Addr) error {
 	lim := c.limiter
 	key := lim.subnetKeyOf(client)
