@@ -13,6 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -273,7 +274,11 @@ func largeValues(e *env) {
 	var work sync.WaitGroup
 	write := func(s nodetest.Service, pairs ...string) {
 		work.Go(func() {
-			if _, err := nodetest.Exec(s, key, "mset", pairs...); err != nil {
+			_, err := nodetest.Exec(s, key, "mset", pairs...)
+			if errors.Is(err, fairqueue.ErrShed) { // on a slow machine, it has waited half of its time for the largest one
+				_, err = nodetest.Exec(s, key, "mset", pairs...)
+			}
+			if err != nil {
 				e.Errorf("write %s: %v", pairs[0], err)
 			}
 		})
