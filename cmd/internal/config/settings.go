@@ -125,8 +125,8 @@ func (l *loader) apiSettings() []Setting {
 		{Key: "api.max_connections_per_network", Default: strconv.Itoa(a.MaxConnectionsPerNetwork),
 			value: intRangeParser(0, 1_000_000).bindTo(&a.MaxConnectionsPerNetwork),
 			Help: "Maximum number of connections from one subnet (IPv4 /24, IPv6 /48). `api.trusted_proxies` and " +
-				"authenticated Redis connections are exempt. A connection with a PROXY protocol header counts for its client. " +
-				"0: unlimited."},
+				"authenticated Redis connections are exempt. A connection with a PROXY protocol header " +
+				"counts for its client. 0: unlimited."},
 		{Key: "api.cookie.name", DevDefault: "session",
 			value: stringParser().withValidation(skipEmptyString(checkCookieName)).bindTo(&a.CookieName),
 			Help:  "Also accept session keys from the cookie with this name, prefixed with `__Host-`. Default: no cookies."},
