@@ -31,8 +31,9 @@ type bystanders struct {
 // bystanderStats are the results of one run.
 type bystanderStats struct {
 	ApplicationP99 float64 `json:"application_p99_ms"`
-	SiteP99        float64 `json:"site_p99_ms"` // 0 on Redis
-	Errors         int     `json:"errors"`      // of views, logins and logouts
+	SiteP99        float64 `json:"site_p99_ms"`      // 0 on Redis
+	SlowestLogin   float64 `json:"slowest_login_ms"` // with its logout; 0 on Redis
+	Errors         int     `json:"errors"`           // of views, logins and logouts
 	FirstError     string  `json:"first_error,omitempty"`
 }
 
@@ -76,16 +77,17 @@ func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
 	var (
 		wait     sync.WaitGroup
 		p99      [2]float64
+		login    time.Duration
 		failures [3][]error
 	)
 	for i, s := range b.sites {
 		wait.Go(func() { p99[i], failures[i] = viewFor(ctx, s, d) })
 	}
 	if b.logins != nil {
-		wait.Go(func() { failures[2] = b.logInAndOutFor(ctx, d) })
+		wait.Go(func() { login, failures[2] = b.logInAndOutFor(ctx, d) })
 	}
 	wait.Wait()
-	stats := bystanderStats{ApplicationP99: p99[0], SiteP99: p99[1]}
+	stats := bystanderStats{ApplicationP99: p99[0], SiteP99: p99[1], SlowestLogin: login.Seconds() * 1000}
 	for _, errs := range failures {
 		if len(errs) > 0 && stats.Errors == 0 {
 			stats.FirstError = errs[0].Error()
@@ -119,17 +121,19 @@ func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failur
 	return p99, failures
 }
 
-func (b *bystanders) logInAndOutFor(ctx context.Context, d time.Duration) (failures []error) {
+func (b *bystanders) logInAndOutFor(ctx context.Context, d time.Duration) (slowest time.Duration, failures []error) {
 	for i, end := 0, time.Now().Add(d); time.Now().Before(end) && sleep(ctx, loginInterval) == nil; i++ {
 		node := b.logins[i%len(b.logins)].(load.NodeStore)
 		login := session.Login{User: bystanderUser, Password: bystanderPassword}
+		began := time.Now()
 		issued, err := node.With(session.Key{}).Login(ctx, login)
 		if err == nil {
 			err = node.Logout(ctx, issued.Key)
 		}
+		slowest = max(slowest, time.Since(began))
 		if err != nil {
 			failures = append(failures, fmt.Errorf("log in and out: %w", err))
 		}
 	}
-	return failures
+	return slowest, failures
 }

@@ -203,8 +203,8 @@ func connectCallers(ctx context.Context, n int, newCaller callerFactory) []*call
 // printPressure writes a Markdown table, and the first error of each row that has one.
 func printPressure(w io.Writer, all []pressureRow) {
 	fmt.Fprintln(w, "| case | servers | capacity/s | offered/s | goodput/s | shared capacity/s | unknown "+
-		"| others' errors | application p99 ms | site p99 ms | peak MiB |")
-	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
+		"| others' errors | application p99 ms | site p99 ms | slowest login ms | peak MiB |")
+	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
 	cell := func(format string, value, base float64) string {
 		if base == 0 {
 			return fmt.Sprintf(format, value)
@@ -217,11 +217,11 @@ func printPressure(w io.Writer, all []pressureRow) {
 		if r.SharedCapacity > 0 {
 			shared = fmt.Sprintf("%.0f (%.2f×)", r.SharedCapacity, r.Goodput/r.SharedCapacity)
 		}
-		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %s | %s | %d of %d |\n",
+		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %s | %s | %s | %d of %d |\n",
 			r.Case, r.Peer, r.Capacity, cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), shared,
 			r.Unknown, r.Sent, seen.Errors,
 			cell("%.1f", seen.ApplicationP99, r.Idle.ApplicationP99), cell("%.1f", seen.SiteP99, r.Idle.SiteP99),
-			r.PeakMemory>>20, r.MemoryMiB)
+			cell("%.0f", seen.SlowestLogin, r.Idle.SlowestLogin), r.PeakMemory>>20, r.MemoryMiB)
 	}
 	for _, r := range all {
 		if r.Bystanders.FirstError != "" {
