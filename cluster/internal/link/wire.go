@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"net"
-	"runtime"
 	"sync"
 	"time"
 )
@@ -16,8 +15,6 @@ const (
 	maxQueuedBytes = 4 << 20
 	// maxReusedBufferBytes is the largest write buffer that is reused.
 	maxReusedBufferBytes = 256 << 10
-	// coalesceBytes is the buffer size at which the writer stops waiting for more frames.
-	coalesceBytes = 16 << 10
 	// writeTimeout limits one write. A peer that reads nothing for that long is considered dead.
 	writeTimeout = 30 * time.Second
 	// clientSilentIntervals and serverSilentIntervals are how many ping intervals may pass without received data before
@@ -173,12 +170,6 @@ func (c *framedConn) writeLoop() {
 func (c *framedConn) awaitFramesToWrite() bool {
 	for len(c.buf) == 0 && !c.closed && !c.flushing {
 		c.work.Wait()
-	}
-	if !c.closed && len(c.buf) < coalesceBytes {
-		// Let runnable senders join this write. A yield is far cheaper than a system call.
-		c.mu.Unlock()
-		runtime.Gosched()
-		c.mu.Lock()
 	}
 	return !c.closed && len(c.buf) > 0
 }
