@@ -17,6 +17,16 @@ const (
 	minHeapDrop      = 64 << 20 // the live heap must shrink by this much before memory is returned to the OS
 )
 
+// Plain keys and the stacks of connections do contain pointers. A collection then takes 100 ms or more, during which
+// it delays every request that allocates. So a node that spends much time collecting may use more of its free memory.
+const (
+	busyGCTime = heapPollInterval / 20 // of CPU time between two polls
+	busyPolls  = 10                    // for which the additional growth lasts
+	// scannedGrowth is the additional growth for each byte that a collection scans. The total never exceeds that of a
+	// heap at the memory limit, for which the memory budget and the threshold of defragmentation allow.
+	scannedGrowth = 2
+)
+
 // tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
 // sessions have ended. It does nothing if GOGC is set.
 func tuneGC(ctx context.Context) {
@@ -25,16 +35,14 @@ func tuneGC(ctx context.Context) {
 	}
 	ticker := time.NewTicker(heapPollInterval)
 	defer ticker.Stop()
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	var h peakHeapTracker
+	var h heapTracker
 	for current := 0; ; {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
-		metrics.Read(sample)
-		percent, shrunk := h.observeLiveHeap(sample[0].Value.Uint64())
+		percent, shrunk := h.observe(readHeapStats())
 		if percent != current { // each change briefly stops the world
 			debug.SetGCPercent(percent)
 			current = percent
@@ -53,19 +61,67 @@ func setMemoryLimit(nodeMemoryBytes int64) {
 	}
 }
 
-// peakHeapTracker records the peak live heap since memory was last released.
-type peakHeapTracker struct{ peak uint64 }
+// heapStats describes the heap after the last collection.
+type heapStats struct {
+	liveBytes    uint64
+	scannedBytes uint64        // of the heap, the stacks and the global variables, including new garbage
+	limitBytes   uint64        // Go's soft memory limit
+	gcTime       time.Duration // the CPU time of all collections so far
+}
 
-// observeLiveHeap takes the live bytes after the last collection. It returns the GOGC value to use, and whether the
-// live heap has shrunk by a third.
-func (h *peakHeapTracker) observeLiveHeap(liveBytes uint64) (gcPercent int, shrunk bool) {
-	h.peak = max(h.peak, liveBytes)
-	if shrunk = h.peak-liveBytes > max(minHeapDrop, h.peak/3); shrunk {
-		h.peak = liveBytes
+func readHeapStats() heapStats {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/scan/total:bytes"},
+		{Name: "/gc/gomemlimit:bytes"},
+		{Name: "/cpu/classes/gc/total:cpu-seconds"},
 	}
+	metrics.Read(samples)
+	return heapStats{
+		liveBytes:    samples[0].Value.Uint64(),
+		scannedBytes: samples[1].Value.Uint64(),
+		limitBytes:   samples[2].Value.Uint64(),
+		gcTime:       time.Duration(samples[3].Value.Float64() * float64(time.Second)),
+	}
+}
+
+// heapTracker follows the heap from one poll to the next.
+type heapTracker struct {
+	peakBytes     uint64        // of the live heap, since memory was last released
+	gcTime        time.Duration // at the last poll
+	busyPollsLeft int
+}
+
+// observe takes the result of a poll. It returns the GOGC value to use, and whether the live heap has shrunk by a
+// third.
+func (h *heapTracker) observe(s heapStats) (gcPercent int, shrunk bool) {
+	h.peakBytes = max(h.peakBytes, s.liveBytes)
+	shrunk = h.peakBytes-s.liveBytes > max(minHeapDrop, h.peakBytes/3)
+	if shrunk {
+		h.peakBytes = s.liveBytes
+	}
+	h.busyPollsLeft = max(0, h.busyPollsLeft-1)
+	if s.gcTime-h.gcTime > busyGCTime {
+		h.busyPollsLeft = busyPolls
+	}
+	h.gcTime = s.gcTime
+	return s.gcPercent(h.busyPollsLeft > 0), shrunk
+}
+
+func (s heapStats) gcPercent(isBusy bool) int {
 	const whole = 100
-	if liveBytes <= smallHeap {
-		return whole, shrunk
+	if s.liveBytes == 0 {
+		return whole
 	}
-	return int(min(whole, (smallHeap+liveBytes/growthDivisor)*whole/liveBytes)), shrunk
+	growth := ordinaryGrowth(s.liveBytes)
+	if isBusy {
+		additional := scannedGrowth * min(s.scannedBytes, s.liveBytes)
+		growth = min(growth+additional, ordinaryGrowth(max(s.liveBytes, s.limitBytes)))
+	}
+	return int(growth * whole / s.liveBytes)
+}
+
+// ordinaryGrowth returns the bytes by which a heap may grow between collections.
+func ordinaryGrowth(liveBytes uint64) uint64 {
+	return min(liveBytes, smallHeap+liveBytes/growthDivisor)
 }

@@ -1,12 +1,15 @@
 package main
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestHeapTracker_LowersGCPercent(t *testing.T) {
 	t.Parallel()
 	for liveMiB, want := range map[uint64]int{0: 100, 10: 100, 32: 100, 64: 56, 400: 14, 4096: 7} {
-		var h peakHeapTracker
-		if got, shrunk := h.observeLiveHeap(liveMiB << 20); got != want || shrunk {
+		var h heapTracker
+		if got, shrunk := h.observe(heapStats{liveBytes: liveMiB << 20}); got != want || shrunk {
 			t.Errorf("%d MiB: GOGC %d, fallen %v, want %d", liveMiB, got, shrunk, want)
 		}
 	}
@@ -14,13 +17,41 @@ func TestHeapTracker_LowersGCPercent(t *testing.T) {
 
 func TestHeapTracker_ReleasesOncePerDrop(t *testing.T) {
 	t.Parallel()
-	var h peakHeapTracker
+	var h heapTracker
 	for i, ticker := range []struct {
 		liveMiB uint64
 		shrunk  bool
 	}{{400, false}, {300, false}, {150, true}, {150, false}, {100, false}, {60, true}, {20, false}} {
-		if _, shrunk := h.observeLiveHeap(ticker.liveMiB << 20); shrunk != ticker.shrunk {
+		if _, shrunk := h.observe(heapStats{liveBytes: ticker.liveMiB << 20}); shrunk != ticker.shrunk {
 			t.Errorf("look %d, at %d MiB: fallen %v", i, ticker.liveMiB, shrunk)
+		}
+	}
+}
+
+func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		liveMiB, scannedMiB, limitMiB uint64
+		busy, ordinary                int
+	}{
+		"large node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 4096, busy: 131, ordinary: 31},
+		"small node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 512, busy: 50, ordinary: 31},
+		"full node":   {liveMiB: 128, scannedMiB: 64, limitMiB: 100, busy: 31, ordinary: 31},
+		"no pointers": {liveMiB: 128, limitMiB: 4096, busy: 31, ordinary: 31},
+	} {
+		var h heapTracker
+		stats := heapStats{
+			liveBytes: c.liveMiB << 20, scannedBytes: c.scannedMiB << 20, limitBytes: c.limitMiB << 20,
+			gcTime: 100 * time.Millisecond,
+		}
+		for poll := range busyPolls {
+			if got, _ := h.observe(stats); got != c.busy {
+				t.Errorf("%s: GOGC is %d at poll %d, want %d", name, got, poll, c.busy)
+			}
+			stats.gcTime += time.Millisecond
+		}
+		if got, _ := h.observe(stats); got != c.ordinary {
+			t.Errorf("%s: GOGC is %d afterwards, want %d", name, got, c.ordinary)
 		}
 	}
 }
