@@ -15,9 +15,7 @@ func (c *Conn) ExpectClient() { c.expectsClient.Store(true) }
 func (c *Conn) SetClient(client net.Addr) error {
 	lim := c.limiter
 	key := lim.subnetKeyOf(client)
-	if lim.limits.TLS {
-		lim.signing.countConnection(key)
-	}
+	lim.history.countConnection(key)
 	victim, ok := lim.readmit(c, key)
 	lim.evict(victim)
 	if !ok {

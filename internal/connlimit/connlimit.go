@@ -67,7 +67,8 @@ type Limiter struct {
 
 	longTurns, shortTurns *fairqueue.Turns
 	forwardedSlots        *fairqueue.Semaphore // by the allocation of a proxy's client
-	signing               *signingQueue
+	signingSlots          *fairqueue.Semaphore
+	history               subnetHistory
 
 	mu      sync.Mutex
 	all     list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
@@ -89,7 +90,8 @@ func New(limits Limits) *Limiter {
 	}
 	return &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
-		longTurns: newTurns(longTurnsPerSlice), shortTurns: newTurns(shortTurnsPerSlice), signing: newSigningQueue(),
+		longTurns: newTurns(longTurnsPerSlice), shortTurns: newTurns(shortTurnsPerSlice),
+		signingSlots:   newSigningSlots(),
 		forwardedSlots: newForwardedSlots(),
 	}
 }
@@ -177,9 +179,7 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	if lim.limits.BoundOutput {
 		socket.LimitUnsent(raw, maxUnsentBytes)
 	}
-	if lim.limits.TLS {
-		lim.signing.countConnection(key)
-	}
+	lim.history.countConnection(key)
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
 		time.Sleep(min(admitRetryDelay, time.Until(end)))

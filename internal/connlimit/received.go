@@ -6,6 +6,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	var closed error
 	switch {
 	case n == 0:
+		c.paceDisconnect(err)
 	case c.inUse.Load() || c.pinned.Load():
 		closed = c.paceInput(n)
 	case c.expectsClient.Load(): // SetClient takes the turn

@@ -1,7 +1,9 @@
 package connlimit
 
 import (
+	"errors"
 	"net"
+	"os"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
@@ -22,6 +24,9 @@ const (
 	crowd = 128
 )
 
+// busySubnetsFlow is shared by the subnets of subnetHistory.isBusy, so that others do not wait for a turn of each.
+const busySubnetsFlow = "busy subnets"
+
 func newTurns(perSlice int) *fairqueue.Turns { return fairqueue.NewTurns(perSlice, "connections") }
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
@@ -31,7 +36,12 @@ func (c *Conn) awaitTurn(turns *fairqueue.Turns) error {
 }
 
 func (c *Conn) awaitTurnAsMember(turns *fairqueue.Turns, member string) error {
-	if turns.TakeAsMember(c.ctx, *c.flow.Load(), member, c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
+	flow := *c.flow.Load()
+	if !c.isProxy() && !c.pinned.Load() && c.limiter.history.isBusy(*c.key.Load()) {
+		member = flow
+		flow = busySubnetsFlow
+	}
+	if turns.TakeAsMember(c.ctx, flow, member, c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil
@@ -64,6 +74,16 @@ func (c *Conn) awaitTurnForInput(earlier int64, n int) error {
 		c.moveToBack() // or the time for which it was idle would have it evicted during the wait
 	}
 	return c.awaitTurnForHeader(turns)
+}
+
+// paceDisconnect waits for a turn if err says that the client of a crowded port has left. A client can close thousands
+// of connections at once, and the failure of each request costs as much as a short request.
+func (c *Conn) paceDisconnect(err error) {
+	hasLeft := err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil
+	sharesFlow := c.isProxy() || c.pinned.Load() // with requests that would wait behind the disconnects
+	if hasLeft && !sharesFlow && c.limiter.open.Load() > crowd {
+		c.AwaitRequestTurn()
+	}
 }
 
 // paceInput waits for the turn that a connection in use needs after it has read n bytes, if any.

@@ -2,7 +2,10 @@ package connlimit_test
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"net"
+	"os"
 	"runtime"
 	"sync/atomic"
 	"testing"
@@ -112,4 +115,74 @@ func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 			t.Errorf("got %d handshakes and %d skipped, want all but the closed one", handshakes.Load(), skipped.Load())
 		}
 	})
+}
+
+func TestTurns_BusySubnetsShareOneFlow(t *testing.T) {
+	t.Parallel()
+	for _, authenticated := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			share := (runtime.GOMAXPROCS(0) + 1) / 2
+			var runnable atomic.Int64
+			busy := make(chan struct{})
+			defer close(busy)
+			p := newPort(t, connlimit.Limits{Total: 100 * share, Yield: func() {
+				runnable.Add(1)
+				<-busy
+			}})
+			connectOften := func(from string) (last *connlimit.Conn) {
+				for range 8 {
+					last = p.connect("client", from)
+				}
+				return last
+			}
+			sendLongHeader := func(c *connlimit.Conn) {
+				go func() { _ = read(c, 4096) }()
+				synctest.Wait()
+			}
+			for subnet := range 3 * share {
+				sendLongHeader(connectOften(fmt.Sprintf("2001:db8:%x::1", subnet)))
+			}
+			ofFlood := runnable.Load()
+			if authenticated {
+				connectOften("198.51.100.1").MarkAuthenticated()
+			}
+			sendLongHeader(p.connect("client", "198.51.100.2"))
+			if all := runnable.Load(); ofFlood != int64(share) || all != ofFlood+1 {
+				t.Errorf("authenticated %v: the flood has %d of %d slots, want %d of %d",
+					authenticated, ofFlood, all, share, share+1)
+			}
+		})
+	}
+}
+
+// failingConn fails every read.
+type failingConn struct {
+	net.Conn
+	err error
+}
+
+func (c failingConn) Read([]byte) (int, error) { return 0, c.err }
+
+func TestTurns_AreTakenForDisconnectsOfACrowd(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		others int
+		err    error
+		want   int
+	}{
+		"crowd":            {others: 200, err: io.EOF, want: 1},
+		"few connections":  {others: 10, err: io.EOF},
+		"interrupted read": {others: 200, err: os.ErrDeadlineExceeded},
+	} {
+		turns := 0
+		p := newPort(t, connlimit.Limits{Total: 1000, Yield: func() { turns++ }})
+		for range test.others {
+			p.connect("other", "192.0.2.1")
+		}
+		c := p.connect("client", "192.0.2.1")
+		c.Conn = failingConn{c.Conn, test.err}
+		if err := read(c, 100); !errors.Is(err, test.err) || turns != test.want {
+			t.Errorf("%s: got %v after %d turns, want %v after %d", name, err, turns, test.err, test.want)
+		}
+	}
 }
