@@ -1,9 +1,8 @@
 package fsm
 
 import (
-	"iter"
-
 	"context"
+	"iter"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
@@ -16,6 +15,8 @@ type LocalRunOptions struct {
 	Key           session.KeyHash // of the application
 	NowMS         int64           // the log's time
 	MaxValueBytes uint32          // as in fsmpb.Transact
+	// Checkpoint, if not nil, is called regularly while DryRunUnlocked computes without the state's lock. It may block.
+	Checkpoint func()
 }
 
 // applicationByKey returns the application that a key belongs to, or nil. The caller holds the lock.
@@ -49,7 +50,9 @@ func (m *Machine) DryRunUnlocked(ctx context.Context, o LocalRunOptions, tx *fsm
 		out.Err = session.ErrUnauthenticated()
 		return out
 	}
-	return stateOf(m).applications.DryRunUnlocked(a, tx, o.NowMS, o.MaxValueBytes, readLock(ctx, m))
+	lock := readLock(ctx, m)
+	lock.Checkpoint = o.Checkpoint
+	return stateOf(m).applications.DryRunUnlocked(a, tx, o.NowMS, o.MaxValueBytes, lock)
 }
 
 // readLock returns the lock for a run that ends with ctx.

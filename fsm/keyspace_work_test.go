@@ -47,6 +47,25 @@ func TestDryRunUnlocked_LetsApplyProceedAndSeesOneMoment(t *testing.T) {
 	}
 }
 
+// Loading the keys takes the work of several checkpoints, during which Apply would deadlock.
+func TestDryRunUnlocked_ReachesCheckpointsOnlyWithoutTheLock(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	tx := transaction(0, a.slowScan())
+	for i := range 500 {
+		tx.Operations = append(tx.Operations, operation("get", strconv.Itoa(i)))
+	}
+	checkpoints := 0
+	options := fsm.LocalRunOptions{Key: keyOf(0), Checkpoint: func() {
+		checkpoints++
+		a.done(operation("incr", "counter"))
+	}}
+	d := a.m.DryRunUnlocked(t.Context(), options, tx)
+	if want := int(d.Work.Duration().Milliseconds()); d.Err != nil || checkpoints < want {
+		t.Errorf("got %d checkpoints and %v, want at least %d", checkpoints, d.Err, want)
+	}
+}
+
 // cheapThenScanningCommand returns a command with two transactions. The first increments "cheap". The second increments
 // "before" and "after" around a scan whose work grows with patternBytes. A read that sees only the first has run while
 // the second computed.

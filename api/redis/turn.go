@@ -18,7 +18,7 @@ const (
 // Two bytes can be a command, so a full socket buffer is milliseconds of work. Without turns, thousands of connections
 // would do that work at once, and the goroutines of Raft and of all other clients would wait behind them.
 func newParseSlots() *fairqueue.Semaphore {
-	return fairqueue.NewTimeSlicedSemaphore("pipelines")
+	return fairqueue.NewProcessorSemaphore("pipelines")
 }
 
 // noteRead takes a turn for a well-filled buffer, which may hold nothing but empty lines, and for the short reads of a

@@ -2,10 +2,10 @@ package fairqueue
 
 import "time"
 
-// NewTimeSlicedSlot is NewTimeSlicedSemaphore with one slot, and with yield in place of runtime.Gosched.
-func NewTimeSlicedSlot(yield func()) *Semaphore {
+// NewTimeSlicedSlot returns a Semaphore with one slot and time slices, and with pause in place of Pause.
+func NewTimeSlicedSlot(pause func()) *Semaphore {
 	s := NewSemaphore(1, "pipelines")
-	s.yield = yield
+	s.pause = pause
 	return s
 }
 
@@ -17,6 +17,8 @@ func NewTurnsWithOneSlot(perSlice int) *Turns {
 }
 
 // ContinueSlice plays a goroutine that has waited for a processor since it got its slot.
-func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool, yield func()) {
-	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, yield)
+func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool) (passes, pauses int) {
+	t.pause = func() { pauses++ }
+	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, func() { passes++ })
+	return passes, pauses
 }

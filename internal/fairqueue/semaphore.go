@@ -19,7 +19,7 @@ const slotCost = time.Millisecond
 type Semaphore struct {
 	work    string
 	perFlow int
-	yield   func() // at the end of a time slice; nil = no time slices
+	pause   func() // at the end of a time slice; nil = no time slices
 
 	mu      sync.Mutex
 	free    int
@@ -37,9 +37,9 @@ type slotRequest struct {
 // handover describes how a waiting request got its slot.
 type handover struct {
 	at         time.Time
-	flow       string        // that has released the slot
-	used       time.Duration // of the slot's time slice
-	hasBacklog bool          // more requests of the new holder's flow are waiting
+	flow       string    // that has released the slot
+	slice      timeSlice // of the slot
+	hasBacklog bool      // more requests of the new holder's flow are waiting
 }
 
 // NewSemaphore returns a Semaphore with the given number of slots, at least 1. One flow gets at most half of them,
@@ -48,25 +48,23 @@ func NewSemaphore(slots int, work string) *Semaphore {
 	return &Semaphore{work: work, perFlow: math.MaxInt, free: max(1, slots), held: map[string]int{}}
 }
 
-// NewProcessorSemaphore returns a Semaphore for work that only computes. One flow gets all processors but one, and at
-// least one.
+// NewProcessorSemaphore returns a Semaphore with time slices for work that only computes. One flow gets all processors
+// but one, and at least one.
 func NewProcessorSemaphore(work string) *Semaphore {
-	return NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work)
-}
-
-// NewTimeSlicedSemaphore is NewProcessorSemaphore for work that adds load, such as reading requests. While the run
-// queue is slow, a flow with a backlog gets its slots only part of the time. Acquire can then rest for 100 ms after the
-// wait, whatever its context.
-func NewTimeSlicedSemaphore(work string) *Semaphore {
-	s := NewProcessorSemaphore(work)
-	s.yield = runtime.Gosched
-	return s
+	return NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work).WithTimeSlices()
 }
 
 // NewFlowLimit returns a Semaphore that gives every flow the same number of slots, however many flows there are. It
 // suits work that can wait for a client, because no flow waits for another.
 func NewFlowLimit(slots int, work string) *Semaphore {
 	return &Semaphore{work: work, perFlow: slots, free: math.MaxInt, held: map[string]int{}}
+}
+
+// WithTimeSlices makes a slot Pause after each time slice in which one flow's backlog has kept it busy. Acquire then
+// pauses whatever its context. WithTimeSlices returns s, and must precede all other calls.
+func (s *Semaphore) WithTimeSlices() *Semaphore {
+	s.pause = Pause
+	return s
 }
 
 // Acquire waits for a slot for a request of flow, such as an application's name. The caller must call release; further
@@ -86,7 +84,7 @@ func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (r
 		return nil, err
 	}
 	granted := &slot{semaphore: s, flow: flow}
-	if from != nil && s.yield != nil {
+	if from != nil && s.pause != nil {
 		granted.continueTimeSlice(from)
 	}
 	return granted.release, nil
@@ -112,18 +110,17 @@ type slot struct {
 	flow      string
 	released  atomic.Bool
 
-	used  time.Duration // of the time slice, by earlier requests
-	began time.Time     // zero if this request does not count towards a time slice
+	slice timeSlice // as earlier requests have left it
+	began time.Time // zero if this request does not count towards a time slice
 }
 
 // continueTimeSlice continues the time slice of the slot's last holder, if that was of the same flow.
 func (s *slot) continueTimeSlice(from *handover) {
 	if from.flow == s.flow {
-		s.used = from.used
+		s.slice = from.slice
 	}
-	if s.used >= timeSlice {
-		restIfCongested(s.semaphore.yield)
-		s.used = 0
+	if s.slice.isUsedUp() && from.hasBacklog {
+		s.slice.renew(s.semaphore.pause)
 	}
 	s.began = time.Now()
 }
@@ -133,9 +130,9 @@ func (s *slot) release() {
 		return
 	}
 	if !s.began.IsZero() {
-		s.used += min(time.Since(s.began), maxUsePerHold)
+		s.slice.used += time.Since(s.began)
 	}
-	s.semaphore.release(s.flow, s.used)
+	s.semaphore.release(s.flow, s.slice)
 }
 
 // takeSlotOrEnqueue returns a nil request if the caller has a slot or is not admitted.
@@ -187,8 +184,8 @@ func (s *Semaphore) takeSlotLocked(flow string) {
 	s.held[flow]++
 }
 
-// release frees a slot of flow and grants the free slots to waiting requests. used is that of the slot's time slice.
-func (s *Semaphore) release(flow string, used time.Duration) {
+// release frees a slot of flow and grants the free slots to waiting requests. They continue its time slice.
+func (s *Semaphore) release(flow string, slice timeSlice) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free++
@@ -199,7 +196,8 @@ func (s *Semaphore) release(flow string, used time.Duration) {
 	for next := s.waiting.NextInGroup(s.mayRunLocked); next != nil; next = s.waiting.NextInGroup(s.mayRunLocked) {
 		s.waiting.Serve(next)
 		s.takeSlotLocked(next.Value.flow)
-		next.Value.from = handover{at: time.Now(), flow: flow, used: used, hasBacklog: s.waiting.hasGroup(next.Value.flow)}
+		hasBacklog := s.waiting.hasGroup(next.Value.flow)
+		next.Value.from = handover{at: time.Now(), flow: flow, slice: slice, hasBacklog: hasBacklog}
 		close(next.Value.granted)
 	}
 }

@@ -2,29 +2,40 @@ package fairqueue
 
 import "time"
 
-// An application can keep the slots of several semaphores busy, and with them every processor. Each step of another
-// request, and of apply, then waits tens of milliseconds in the run queue. So a slot that one flow uses without a break
-// has a time slice, after which it rests if the run queue is slow.
+// Go's scheduler has no priorities, and lets a goroutine, or a chain of goroutines that wake each other, run for 10 ms.
+// A check has several steps and a login has dozens, and each step would wait that long behind a busy caller. So a
+// backlog and a long computation run in shorter time slices, with a Pause after each.
 
 const (
-	// timeSlice is the use of a slot after which it passes through the run queue.
-	timeSlice = 5 * time.Millisecond
-	// maxUsePerHold limits what one request counts towards timeSlice. A longer hold has mostly waited, for the state's
-	// lock or for a processor, which must not make a flow of cheap requests rest.
-	maxUsePerHold = time.Millisecond
-	// congestedPass is the longest pass through the run queue without a rest. Hundreds of short requests fit into it.
-	congestedPass = 5 * time.Millisecond
-	// restPasses is the length of a rest, in passes. Three let the others run several steps.
-	restPasses = 3
-	// maxRest limits a rest, because a pass is also slow if the whole process was paused.
-	maxRest = 100 * time.Millisecond
+	minTimeSlice = time.Millisecond
+	// maxTimeSlice is the time after which Go preempts a goroutine anyway.
+	maxTimeSlice = 10 * time.Millisecond
+	// maxPauseRatio lengthens the slice after a long pause, so that the work keeps a fifth of the time on a busy node.
+	maxPauseRatio = 4
 )
 
-// restIfCongested ends a time slice. yield is runtime.Gosched, except in tests.
-func restIfCongested(yield func()) {
+// timeSlice is the use of a processor between two pauses. The zero value is a new slice of minTimeSlice.
+type timeSlice struct{ used, length time.Duration }
+
+func (s *timeSlice) isUsedUp() bool { return s.used >= max(s.length, minTimeSlice) }
+
+// renew calls pause, and begins the next slice.
+func (s *timeSlice) renew(pause func()) {
 	began := time.Now()
-	yield()
-	if pass := time.Since(began); pass > congestedPass {
-		time.Sleep(min(restPasses*pass, maxRest))
+	pause()
+	*s = timeSlice{length: min(time.Since(began)/maxPauseRatio, maxTimeSlice)}
+}
+
+// NewCheckpoint divides a long computation into time slices. The computation calls checkpoint at least once a
+// millisecond, from one goroutine and without holding a lock. pause is Pause, except in tests.
+func NewCheckpoint(pause func()) (checkpoint func()) {
+	var slice timeSlice
+	began := time.Now()
+	return func() {
+		slice.used = time.Since(began)
+		if slice.isUsedUp() {
+			slice.renew(pause)
+			began = time.Now()
+		}
 	}
 }

@@ -9,23 +9,27 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// Each request waits behind the one before, so the flow has a backlog throughout.
-func TestSemaphore_BusyFlowRestsOnlyWhileRunQueueIsSlow(t *testing.T) {
+// Each request waits behind the one before. The first finds a free slot, and the last has no backlog behind it.
+func TestSemaphore_BacklogPausesAfterEachTimeSlice(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
-		requests          int
-		hold, pass, pause time.Duration
+		requests    int
+		hold, pause time.Duration
+		want        int
 	}{
-		"fast run queue":     {requests: 12, hold: ms, pass: ms, pause: 2 * ms},
-		"slow run queue":     {requests: 12, hold: ms, pass: 10 * ms, pause: 2 * 40 * ms},
-		"paused process":     {requests: 7, hold: ms, pass: time.Second, pause: 1100 * ms},
-		"cheap requests":     {requests: 100, hold: 10 * time.Microsecond, pass: 10 * ms},
-		"waits for the lock": {requests: 5, hold: 30 * ms, pass: 10 * ms},
+		"idle node":      {requests: 23, hold: ms, want: 20},
+		"busy node":      {requests: 23, hold: ms, pause: 20 * ms, want: 4},
+		"paused process": {requests: 23, hold: ms, pause: time.Second, want: 2},
+		"cheap requests": {requests: 100, hold: 10 * time.Microsecond},
+		"no backlog":     {requests: 3, hold: 30 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			slots := fairqueue.NewTimeSlicedSlot(func() { time.Sleep(c.pass) })
-			began := time.Now()
+			pauses := 0
+			slots := fairqueue.NewTimeSlicedSlot(func() {
+				pauses++
+				time.Sleep(c.pause)
+			})
 			var requests sync.WaitGroup
 			for range c.requests {
 				requests.Go(func() {
@@ -39,8 +43,29 @@ func TestSemaphore_BusyFlowRestsOnlyWhileRunQueueIsSlow(t *testing.T) {
 				})
 			}
 			requests.Wait()
-			if got := time.Since(began) - time.Duration(c.requests)*c.hold; got != c.pause {
-				t.Errorf("%s: the slot paused for %v of simulated time, want %v", name, got, c.pause)
+			if pauses != c.want {
+				t.Errorf("%s: got %d pauses, want %d", name, pauses, c.want)
+			}
+		})
+	}
+}
+
+// Time is simulated.
+func TestCheckpoint_PausesLessOftenOnBusyNode(t *testing.T) {
+	t.Parallel()
+	for pause, want := range map[time.Duration]int{0: 100, 20 * time.Millisecond: 20, time.Second: 10} {
+		synctest.Test(t, func(t *testing.T) {
+			pauses := 0
+			checkpoint := fairqueue.NewCheckpoint(func() {
+				pauses++
+				time.Sleep(pause)
+			})
+			for range 1000 {
+				time.Sleep(100 * time.Microsecond)
+				checkpoint()
+			}
+			if pauses != want {
+				t.Errorf("a computation of 100 ms had %d pauses of %v, want %d", pauses, pause, want)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -83,7 +84,9 @@ func (k *authenticatedApp) dryRunInSlot(ctx context.Context, tx *fsmpb.Transacti
 		return failedDryRun(err)
 	}
 	defer releaseProcessor()
-	return k.service.fsm.DryRunUnlocked(ctx, k.fsmKeyspaceAccess(nowMS), tx)
+	options := k.fsmKeyspaceAccess(nowMS)
+	options.Checkpoint = fairqueue.NewCheckpoint(fairqueue.Pause)
+	return k.service.fsm.DryRunUnlocked(ctx, options, tx)
 }
 
 // advanceClock returns once this node has applied a new entry.

@@ -24,7 +24,8 @@ const (
 // A script or an encoding can decode. To avoid a deadlock, a request therefore acquires in this order: a slot for
 // scripts or expensive commands, a processor, a slot for decoding or reports.
 func newProcessors() *fairqueue.Semaphore {
-	return fairqueue.NewFlowLimit(max(1, runtime.GOMAXPROCS(0)/2), "long computations of this application")
+	slots := max(1, runtime.GOMAXPROCS(0)/2)
+	return fairqueue.NewFlowLimit(slots, "long computations of this application").WithTimeSlices()
 }
 
 // AcquireProcessor implements contract.Keyspace.

@@ -16,6 +16,7 @@ type ReadLock struct {
 	sync.Locker               // the state's read lock
 	Table       func() *Table // returns the current table; called with the lock held
 	Interrupted func() error  // a result other than nil ends the run
+	Checkpoint  func()        // precedes Interrupted while the lock is not held; may block, and may be nil
 
 	held                bool
 	lockedAt, checkedAt keyspace.Work
@@ -33,6 +34,9 @@ func (l *ReadLock) check(work keyspace.Work) error {
 		return nil
 	}
 	l.checkedAt = work
+	if !l.held && l.Checkpoint != nil {
+		l.Checkpoint()
+	}
 	return l.Interrupted()
 }
 
