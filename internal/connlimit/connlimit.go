@@ -2,7 +2,8 @@
 //
 // A connection is either in use or idle. When a limit is reached, a new connection evicts one of those that have been
 // idle longest. A connection in use counts as idle while the server waits for its client, or once its request is slow.
-// Pinned connections are never evicted.
+// Pinned connections are never evicted. If the requests of trusted proxies take most of a full port, the client subnet
+// with the most requests gives way instead.
 //
 // The processors are shared, too: TLS handshakes, long headers, long input and pipelined requests take turns by subnet,
 // and on a crowded port all requests do.
@@ -70,9 +71,10 @@ type Limiter struct {
 	signingSlots          *fairqueue.Semaphore
 	history               subnetHistory
 
-	mu      sync.Mutex
-	all     list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
-	subnets map[subnetKey]*list.List
+	mu        sync.Mutex
+	all       list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
+	subnets   map[subnetKey]*list.List
+	forwarded forwardedRequests
 }
 
 type subnetKey struct {
@@ -91,8 +93,7 @@ func New(limits Limits) *Limiter {
 	return &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
 		longTurns: newTurns(longTurnsPerSlice), shortTurns: newTurns(shortTurnsPerSlice),
-		signingSlots:   newSigningSlots(),
-		forwardedSlots: newForwardedSlots(),
+		signingSlots: newSigningSlots(), forwardedSlots: newForwardedSlots(), forwarded: newForwardedRequests(),
 	}
 }
 
@@ -245,7 +246,11 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 			return nil, false
 		}
 	case int(lim.open.Load()) >= lim.limits.Total:
-		if victim = lim.chooseVictimLocked(&lim.all); victim == nil {
+		victim = lim.forwarded.victim(lim.limits.Total)
+		if victim == nil {
+			victim = lim.chooseVictimLocked(&lim.all)
+		}
+		if victim == nil {
 			victim = lim.chooseVictimLocked(subnet)
 		}
 		if victim == nil {
@@ -347,6 +352,7 @@ func (lim *Limiter) removeLocked(c *Conn) {
 		return
 	}
 	lim.delistLocked(c)
+	lim.forwarded.remove(c)
 	c.removed = true
 	lim.open.Add(-1)
 }
@@ -362,6 +368,8 @@ func (c *Conn) SetInUse(inUse bool) {
 	if inUse {
 		c.established.Store(true)
 		c.forgetReceived()
+	} else {
+		c.endForwardedRequest()
 	}
 	c.moveToBack()
 }
@@ -372,8 +380,12 @@ func (c *Conn) moveToBack() {
 	c.limiter.moveToBackLocked(c)
 }
 
-// AllowLongUse exempts the current use, such as a stream, from Limits.SlowRequest. The caller must limit such uses.
-func (c *Conn) AllowLongUse() { c.slowAt.Store(0) }
+// AllowLongUse exempts the current use, such as a stream, from Limits.SlowRequest, and from the count of its
+// client's requests behind a proxy. The caller must limit such uses.
+func (c *Conn) AllowLongUse() {
+	c.slowAt.Store(0)
+	c.endForwardedRequest()
+}
 
 // Context returns a context that is canceled when the connection is closed or evicted.
 func (c *Conn) Context() context.Context { return c.ctx }

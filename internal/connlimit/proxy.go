@@ -84,6 +84,7 @@ func (c *Conn) AwaitClientTurn(ctx context.Context, client func() netip.Addr) {
 	}
 	defer c.loseProtectionIfSlow()()
 	address := client()
+	c.beginForwardedRequest(address)
 	allocation, subnet := clientnet.Allocation(address).String(), clientnet.Subnet(address).String()
 	release, err := c.limiter.forwardedSlots.AcquireAsMember(ctx, allocation, subnet)
 	if err != nil {

@@ -1,0 +1,75 @@
+package connlimit_test
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+)
+
+const proxyAddress = "10.0.0.1"
+
+func newProxyPort(t *testing.T, total int) port {
+	return newPort(t, connlimit.Limits{Total: total, Trusted: netip.Addr.IsPrivate})
+}
+
+// beginRequests opens the proxy's connections "name 0" to "name n-1", each with a request of client in progress.
+func (p port) beginRequests(name, client string, n int) (conns []*connlimit.Conn) {
+	p.t.Helper()
+	for i := range n {
+		c := p.connect(fmt.Sprint(name, " ", i), proxyAddress)
+		if c == nil {
+			p.t.Fatalf("connection %d of %s was rejected", i, name)
+		}
+		c.BeginRequest()
+		c.AwaitClientTurn(c.Context(), func() netip.Addr { return netip.MustParseAddr(client) })
+		conns = append(conns, c)
+	}
+	return conns
+}
+
+func TestProxy_ClientThatFillsPortDisplacesItsOwnRequests(t *testing.T) {
+	t.Parallel()
+	p := newProxyPort(t, 103)
+	p.connect("direct", "192.0.2.1")
+	p.connect("idle", proxyAddress)
+	p.beginRequests("slow login", "192.0.2.2", 1)[0].BeginWait()
+	p.beginRequests("office", "203.0.113.1", 40)
+	p.beginRequests("flood", "198.51.100.1", 62)
+	p.beginRequests("new login", "192.0.2.3", 1)
+	p.wantClosed("flood 0", "flood 1", "flood 2")
+}
+
+func TestProxy_KeepsRequestsWhileOtherConnectionsTakeHalfOfPort(t *testing.T) {
+	t.Parallel()
+	p := newProxyPort(t, 100)
+	p.beginRequests("application", "203.0.113.1", 50)
+	for i := range 51 {
+		p.connect(fmt.Sprint("flood ", i), fmt.Sprintf("198.51.%d.1", i))
+	}
+	p.wantClosed("flood 0")
+}
+
+func TestProxy_KeepsRequestsOfSmallSubnets(t *testing.T) {
+	t.Parallel()
+	p := newProxyPort(t, 33)
+	p.beginRequests("office", "203.0.113.1", 32)
+	p.connect("idle", proxyAddress)
+	p.connect("new", proxyAddress)
+	p.wantClosed("idle")
+}
+
+func TestProxy_FinishedRequestsAndStreamsDoNotCountAsTheirClients(t *testing.T) {
+	t.Parallel()
+	finish := func(c *connlimit.Conn) { c.SetInUse(false) }
+	for _, end := range []func(*connlimit.Conn){finish, (*connlimit.Conn).AllowLongUse} {
+		p := newProxyPort(t, 41)
+		for _, c := range p.beginRequests("application", "203.0.113.1", 40) {
+			end(c)
+		}
+		p.connect("direct", "192.0.2.1")
+		p.connect("new", proxyAddress)
+		p.wantClosed("direct")
+	}
+}
