@@ -42,10 +42,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if s.sessions.isKeyTaken(key) || s.sessions.findByID(id) != 0 {
 		return reject.ConcurrentChange("key_hash")
 	}
-	parent := s.sessions.at(presented.slot)
-	victims, err := s.planQuotaEviction(userGrowth{
-		user: parent.user, permanent: parent.isPermanent(), kib: sessionChargeKiB(len(c.UserAgent)), keep: presented.slot,
-	})
+	victims, err := s.planQuotaEviction(s.delegationGrowth(c, presented.slot))
 	if err != nil {
 		return err
 	}
@@ -60,6 +57,12 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	s.recordTouch(presented.slot, false)
 	s.setSessionResult(slot, "", r)
 	return nil
+}
+
+// delegationGrowth returns what a delegation adds to the sessions of the parent's user.
+func (s *state) delegationGrowth(c *fsmpb.DelegateSession, parent sessionSlot) userGrowth {
+	r := s.sessions.at(parent)
+	return userGrowth{user: r.user, permanent: r.isPermanent(), kib: sessionChargeKiB(len(c.UserAgent)), keep: parent}
 }
 
 // validateDelegation performs the validation that does not depend on the state.

@@ -10,7 +10,8 @@ import (
 
 // A short command can remove hundreds of sessions, and any that removes one also removes its delegated sessions. The
 // node that submits a command estimates that work from its own state. A client can exceed the estimate by the sessions
-// that it creates meanwhile, but each of those costs it a write.
+// that it creates meanwhile, but each of those costs it a write. Concurrent logins are all charged for the same
+// victim, although they evict successive ones.
 
 const (
 	// workPerRemoval is the processor time for removing one session. BenchmarkRevokeSessions measures 5 µs in a small
@@ -21,7 +22,7 @@ const (
 )
 
 // RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are
-// few. It omits Redis transactions, and evictions other than by a limit on one user's number of sessions.
+// few. It omits Redis transactions, and the evictions of commands other than logins and delegations.
 func (m *Machine) RemovalWork(c *fsmpb.Command) time.Duration {
 	if c.GetTransact() != nil {
 		return 0
@@ -58,7 +59,9 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 		removals = s.sessions.removalsByIdentity(revokedIdentity(c))
 	case *fsmpb.CreateSession:
 		removals = s.removalsByKey(c.GetReplaces(), node) + s.sessions.removalsByID(c.GetRevokeId())
-		removals = max(removals, s.removalsByUserLimit(c)) // a login that removes a session needs no eviction
+		removals = max(removals, s.removalsByEviction(c, node)) // a login that removes a session needs no eviction
+	case *fsmpb.DelegateSession:
+		removals = max(s.removalsBySupersededKey(c.GetKeyHash(), node), s.removalsByDelegation(c, node))
 	case interface{ GetKeyHash() []byte }:
 		removals = s.removalsBySupersededKey(c.GetKeyHash(), node)
 	}
@@ -122,16 +125,68 @@ func (s *state) removalsBySupersededKey(hash []byte, node string) int {
 	return s.sessions.removalsWith(slot)
 }
 
+// removalsByEviction returns the most sessions that one limit or quota evicts for a login. It is no sum, because one
+// eviction usually makes room under all of them.
+func (s *state) removalsByEviction(c *fsmpb.CreateSession, node string) int {
+	user := s.users.find(c.GetUser())
+	index, p := s.findLoginPolicy(user, c.GetPolicy())
+	if p == nil {
+		return 0
+	}
+	l := loginRequest{policy: index} // without the user, whose limits removalsByUserLimit covers
+	l.old, _ = s.findPresentedKey(c.GetReplaces(), node)
+	copy(l.address[:], c.GetAddress())
+	setFlag(&l.flags, sessionPermanent, c.GetPermanent())
+	growth := userGrowth{user: user, permanent: c.GetPermanent(), kib: estimateChargeKiB(c)}
+	return max(s.removalsByUserLimit(user, p), s.removalsBySharedLimits(&l), s.removalsByQuota(growth))
+}
+
+// estimateChargeKiB omits the attributes that a login inherits, because the replaced session frees as much.
+func estimateChargeKiB(c *fsmpb.CreateSession) int64 {
+	bytes := len(c.GetUserAgent()) + len(c.GetExternal().GetProvider().GetTokens())
+	for _, attribute := range c.GetAttributes() {
+		bytes += attribute.SizeVT()
+	}
+	return sessionChargeKiB(bytes)
+}
+
+// removalsBySharedLimits counts the sessions that end with the next victim of a full limit. With an upper bound
+// instead, one user's delegated sessions would make all logins expensive.
+func (s *state) removalsBySharedLimits(l *loginRequest) (removals int) {
+	for _, limit := range s.limitsForLogin(l) {
+		if limit.onLimit.Evicts() && limit.excess() > 0 {
+			victim := limit.scope.evictionVictim(limit.onLimit)
+			removals = max(removals, s.sessions.removalsWith(victim))
+		}
+	}
+	return removals
+}
+
+func (s *state) removalsByDelegation(c *fsmpb.DelegateSession, node string) int {
+	slot, _ := s.findPresentedKey(c.GetKeyHash(), node)
+	if slot == 0 {
+		return 0
+	}
+	return s.removalsByQuota(s.delegationGrowth(c, slot))
+}
+
+// removalsByQuota bounds the sessions that the user quota evicts for g.
+func (s *state) removalsByQuota(g userGrowth) (removals int) {
+	victims, _ := s.planQuotaEviction(g) // none if the command would be rejected
+	for _, seq := range victims {
+		removals += s.sessions.removalsWith(s.sessions.order.Find(seq))
+	}
+	return removals
+}
+
 // removalsByUserLimit bounds the sessions that a login evicts because of its policy's limit for one user. The limit
 // counts no delegated sessions, so any of the user's sessions beyond it may be those of the evicted one.
-func (s *state) removalsByUserLimit(c *fsmpb.CreateSession) int {
-	user := s.users.find(c.GetUser())
+func (s *state) removalsByUserLimit(user userSlot, p *policy) int {
 	if user == 0 {
 		return 0
 	}
 	limit := 0
-	switch _, p := s.findLoginPolicy(user, c.GetPolicy()); {
-	case p == nil:
+	switch {
 	case p.SingleSession:
 		limit = 1
 	case p.OnLimit.Evicts():

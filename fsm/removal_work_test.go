@@ -84,6 +84,72 @@ func TestRemovalWork_IsProportionalToRemovedSessions(t *testing.T) {
 	}
 }
 
+// evictingLimits returns commands that each set one limit of n sessions, which users share.
+func evictingLimits(n uint32) map[string]*fsmpb.Command {
+	address, policy := timers("default", 60_000, 0, 0), timers("default", 60_000, 0, 0)
+	address.MaxSessionsPerAddress, address.OnLimit = &n, oldest
+	policy.MaxSessions, policy.OnLimit = &n, oldest
+	return map[string]*fsmpb.Command{
+		"address": putPolicy(address),
+		"policy":  putPolicy(policy),
+		"cluster": putLimits(&fsmpb.PutLimits{MaxSessions: &n, OnLimit: oldest, Caller: system()}),
+	}
+}
+
+// mustWithRemovalWork checks the estimate for a command, and applies it.
+func (l *log) mustWithRemovalWork(c *fsmpb.Command, want time.Duration) {
+	l.t.Helper()
+	if got := l.m.RemovalWork(c); got != want {
+		l.t.Errorf("got the work %v, want %v", got, want)
+	}
+	l.must(c)
+}
+
+func TestRemovalWork_CountsEvictionsBySharedLimits(t *testing.T) {
+	t.Parallel()
+	for name, limit := range evictingLimits(2) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{})
+			l.must(limit)
+			l.must(create(at(1, trustedLogin(1, "ann"))))
+			for child := range contract.MaxDelegatedSessions {
+				l.must(delegate(delegation(1, 2+child)))
+			}
+			l.clock++
+			l.mustWithRemovalWork(create(at(1, trustedLogin(100, "bob"))), 0) // the limit has room
+			replacement := at(1, trustedLogin(101, "bob"))
+			replacement.Replaces = bytesOf(keyOf(100))
+			l.mustWithRemovalWork(create(replacement), 0)
+			wantActive(l, 1, 65, 65)
+			l.mustWithRemovalWork(create(at(1, trustedLogin(102, "cy"))), 650*time.Microsecond)
+			wantActive(l, 1, 65, 0)
+			l.mustWithRemovalWork(create(at(1, trustedLogin(103, "di"))), 0) // evicts an ordinary session
+		})
+	}
+}
+
+func TestRemovalWork_CountsEvictionsByUserQuota(t *testing.T) {
+	t.Parallel()
+	for name, grow := range map[string]func(n int) *fsmpb.Command{
+		"login":      func(n int) *fsmpb.Command { return create(trustedLogin(n, "ann")) },
+		"delegation": func(n int) *fsmpb.Command { return delegate(delegation(100, n)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{})
+			l.must(reportMemory(smallNodeBytes, ""))
+			logInAll(l, "ann", 1000, 1000)
+			l.loginWithDelegations(1, contract.MaxDelegatedSessions)
+			logInAll(l, "ann", 66, smallQuota-1)
+			l.mustWithRemovalWork(grow(1001), 0) // evicts an ordinary session
+			wantActive(l, 1000, 1000, 0)
+			l.mustWithRemovalWork(grow(1002), 650*time.Microsecond)
+			wantActive(l, 1, 65, 0)
+		})
+	}
+}
+
 func TestRemovalWork_FollowsLimitOfIdentityRevocation(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
