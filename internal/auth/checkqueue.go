@@ -38,9 +38,9 @@ const (
 //     from many subnets soon has the last tier to itself, so it locks out neither a user from another subnet nor that
 //     user's next attempts. Unknown networks of busy allocations have separate tiers.
 //  3. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
-//     within a subnet (address, /64), and the users within a network. A user can make many networks known, so from the
-//     third on, one user's checks share a single turn. Only two of them run at a time, or they would fill the Hasher's
-//     queue, which has no shares.
+//     within a subnet (address, /64), and the users within a network. No throttle limits correct passwords, so from the
+//     third on, one user's checks in a class share a single turn. Only two of a class run at a time, and three in
+//     all, or they would fill the slots and the Hasher's queue, which has no shares.
 //  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
 //
@@ -57,8 +57,8 @@ type PasswordCheckQueue struct {
 	maxWaiting int
 	waiting    fairqueue.Queue[any, *waiter]
 	busy       map[userAndSubnet]int // running checks and calls of Exclude; no zero values
-	pending    map[string]int        // waiting and running checks, by user
-	known      map[string]int        // running checks from known networks, by user; no zero values
+	pending    map[userAndClass]int  // waiting and running checks; no zero values
+	running    map[userAndClass]int  // no zero values
 	recent     fairqueue.RecentAttempts
 	resets     *simplelru.LRU[string, time.Time] // by user
 }
@@ -82,6 +82,12 @@ func userAndSubnetOf(address netip.Addr, user string) userAndSubnet {
 	return userAndSubnet{clientnet.Subnet(address), user}
 }
 
+// userAndClass separates a user's checks from known networks from the others, which any stranger can cause.
+type userAndClass struct {
+	user  string
+	known bool
+}
+
 // waiter is a caller that has no slot yet.
 type waiter struct {
 	userAndSubnet
@@ -100,6 +106,8 @@ func newWaiter(c Caller) *waiter {
 	}
 }
 
+func (w *waiter) userAndClass() userAndClass { return userAndClass{w.user, w.known} }
+
 // NewPasswordCheckQueue returns a PasswordCheckQueue with the given numbers of concurrent and waiting checks, each at
 // least 1.
 func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
@@ -108,8 +116,8 @@ func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 	return &PasswordCheckQueue{
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
-		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]int{}, pending: map[string]int{},
-		known: map[string]int{}, resets: resets,
+		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]int{}, pending: map[userAndClass]int{},
+		running: map[userAndClass]int{}, resets: resets,
 	}
 }
 
@@ -188,7 +196,7 @@ func (q *PasswordCheckQueue) WaiterCount() int {
 func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.pending[w.user]++
+	q.pending[w.userAndClass()]++
 	if q.canRunLocked(w) {
 		q.admitLocked(w)
 		return
@@ -211,9 +219,12 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 // repeatedNames takes the place of an allocation in the paths of users who have many pending checks.
 type repeatedNames struct{}
 
-// maxSharesPerUser is how many pending checks of one user count towards their subnets, and how many can run from known
-// networks.
+// maxSharesPerUser is how many pending checks of one user and class count towards their subnets, and how many can run.
 const maxSharesPerUser = 2
+
+// maxRunningPerUser leaves a slot for others on a node with one processor. It exceeds maxSharesPerUser, so that neither
+// class blocks the other.
+const maxRunningPerUser = checksPerHash - 1
 
 // checkTier is a group of subnets that share their turns.
 type checkTier struct {
@@ -226,7 +237,7 @@ func (q *PasswordCheckQueue) tierLocked(w *waiter) checkTier {
 }
 
 func (q *PasswordCheckQueue) pathLocked(w *waiter, tier checkTier) []any {
-	if w.known && q.pending[w.user] > maxSharesPerUser {
+	if q.pending[w.userAndClass()] > maxSharesPerUser {
 		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet, w.network}
 	}
 	return []any{w.known, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
@@ -240,7 +251,7 @@ func (q *PasswordCheckQueue) rejectLocked(w *waiter) {
 }
 
 // forgetLocked ends a pending check.
-func (q *PasswordCheckQueue) forgetLocked(w *waiter) { decrement(q.pending, w.user) }
+func (q *PasswordCheckQueue) forgetLocked(w *waiter) { decrement(q.pending, w.userAndClass()) }
 
 // decrement lowers a count, and deletes it at zero.
 func decrement[K comparable](counts map[K]int, key K) {
@@ -251,20 +262,20 @@ func decrement[K comparable](counts map[K]int, key K) {
 }
 
 func (q *PasswordCheckQueue) canRunLocked(w *waiter) bool {
+	inClass, inOtherClass := q.running[w.userAndClass()], q.running[userAndClass{w.user, !w.known}]
 	switch {
 	case q.busy[w.userAndSubnet] > 0 || q.free == 0:
 		return false
-	case w.known:
-		return q.known[w.user] < maxSharesPerUser
+	case inClass >= maxSharesPerUser || inClass+inOtherClass >= maxRunningPerUser:
+		return false
 	}
-	return q.unknown < q.maxUnknown
+	return w.known || q.unknown < q.maxUnknown
 }
 
 func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 	q.free--
-	if w.known {
-		q.known[w.user]++
-	} else {
+	q.running[w.userAndClass()]++
+	if !w.known {
 		q.unknown++
 		q.recent.Add(w.subnet)
 	}
@@ -289,9 +300,8 @@ func (q *PasswordCheckQueue) release(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.free++
-	if w.known {
-		decrement(q.known, w.user)
-	} else {
+	decrement(q.running, w.userAndClass())
+	if !w.known {
 		q.unknown--
 	}
 	q.forgetLocked(w)

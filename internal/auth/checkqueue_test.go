@@ -101,7 +101,7 @@ func TestCheckQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
 		for i := range 300 {
 			go func() {
 				address := netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, byte(i >> 8), byte(i)}) // each from a different /48
-				if done, err := queue.Acquire(ctx, auth.Caller{Address: address, User: "ann"}); err == nil {
+				if done, err := queue.Acquire(ctx, auth.Caller{Address: address, User: fmt.Sprint(i)}); err == nil {
 					going.Add(1)
 					<-ctx.Done()
 					done()
@@ -369,6 +369,56 @@ func TestCheckQueue_OneUserRunsTwoChecksFromKnownNetworks(t *testing.T) {
 	})
 }
 
+// The checks never finish, as on a saturated node. Four slots are those of a node with one processor.
+func TestCheckQueue_OneNameFromManySubnetsLeavesSlotFree(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		knownSubnets int
+		other        auth.Caller
+	}{
+		"another user on a new network":         {0, auth.Caller{User: "bob"}},
+		"the same, once some subnets are known": {100, auth.Caller{User: "bob"}},
+		"the named user on a known network":     {0, auth.Caller{User: "ann", Known: true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			queue := auth.NewPasswordCheckQueue(4, 256)
+			for i := range 250 {
+				address := netip.AddrFrom4([4]byte{10, 0, byte(i), 1})
+				go queue.Acquire(t.Context(), auth.Caller{Address: address, User: "ann", Known: i < c.knownSubnets})
+				synctest.Wait()
+			}
+			c.other.Address = at("10.0.255.1")
+			if err := check(t.Context(), queue, c.other); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+// More users arrive at once than slots are free, so some must wait beside the flood's backlog.
+func TestCheckQueue_BacklogOfOneNameGetsNoOtherUserRejected(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(4, 256)
+		var logins sync.WaitGroup
+		for i := range 250 {
+			logins.Go(func() {
+				_ = check(t.Context(), queue, auth.Caller{Address: netip.AddrFrom4([4]byte{10, 0, byte(i), 1}), User: "mal"})
+			})
+		}
+		time.Sleep(time.Second)
+		for i := range 6 {
+			logins.Go(func() {
+				c := auth.Caller{Address: netip.AddrFrom4([4]byte{10, 0, byte(250 + i), 1}), User: fmt.Sprint(i)}
+				if err := check(t.Context(), queue, c); err != nil {
+					t.Errorf("user %d: %v", i, err)
+				}
+			})
+		}
+		logins.Wait()
+	})
+}
+
 func TestCheckQueue_Busy(t *testing.T) {
 	t.Parallel()
 	queue := auth.NewPasswordCheckQueue(2, 2)
@@ -623,7 +673,8 @@ func TestCheckQueue_FewChecksOfUnknownNetworksWaitForTheirHash(t *testing.T) {
 		queue, _ := auth.LoginThrottle{PerNode: 64}.NewPasswordCheckQueues(h, nil)
 		for i := range 10 {
 			go func() {
-				_, _ = queue.Acquire(t.Context(), auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i), 0, 1})})
+				c := auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i), 0, 1}), User: fmt.Sprint(i)}
+				_, _ = queue.Acquire(t.Context(), c)
 			}()
 		}
 		synctest.Wait()
