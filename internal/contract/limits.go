@@ -38,6 +38,7 @@ const (
 
 	ChallengeLifetime   = time.Minute               // of a login challenge, in replicated time
 	MaxUsedChallenges   = 100_000                   // remembered at once, in the cluster
+	ChallengesPerUser   = 500                       // per ChallengeLifetime and node, once half of those are used
 	MaxSessions         = 1 << 25                   // per cluster; also the highest configurable session limit
 	MaxSessionsPerOwner = 10_000                    // the highest limit on one user's or one address's sessions
 	MaxTimeout          = 10 * 365 * 24 * time.Hour // upper bound of any policy timer

@@ -16,15 +16,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// useAllChallenges fills the table of used challenges until expiry.
-func useAllChallenges(t *testing.T, s *nodetest.Server, expiry time.Time) {
+// useChallenges adds count challenges to the table of used ones until expiry.
+func useChallenges(t *testing.T, s *nodetest.Server, count int, expiry time.Time) {
 	t.Helper()
 	const clients = 100
 	hourMS := s.Now().Truncate(time.Hour).UnixMilli()
 	var running sync.WaitGroup
 	for client := range clients {
 		running.Go(func() {
-			for n := client; n < contract.MaxUsedChallenges; n += clients {
+			for n := client; n < count; n += clients {
 				use := &fsmpb.UseChallenge{
 					Hash: binary.BigEndian.AppendUint64(make([]byte, 8), uint64(n)), HourMs: hourMS,
 					ExpiryMs: expiry.UnixMilli(),
@@ -56,7 +56,7 @@ func TestLogin_ByChallengeIsOverloadedWhileTooManyAreUsed(t *testing.T) {
 	login := session.Login{User: "ada", Digest: &session.PasswordDigest{
 		Challenge: challenge.Text, Response: hexMD5(challenge.Text + hexMD5(ada.Password)),
 	}}
-	useAllChallenges(t, s, s.Now().Add(time.Second))
+	useChallenges(t, s, contract.MaxUsedChallenges, s.Now().Add(time.Second))
 	if _, err := s.Login(t.Context(), contract.Call{}, login); session.CodeOf(err) != session.CodeOverloaded {
 		t.Errorf("got %v, want overloaded", err)
 	}
@@ -66,6 +66,44 @@ func TestLogin_ByChallengeIsOverloadedWhileTooManyAreUsed(t *testing.T) {
 	if _, err := s.Login(t.Context(), contract.Call{}, login); err != nil {
 		t.Errorf("the retry after their expiry: %v", err)
 	}
+}
+
+func TestLogin_ByChallengeLeavesRoomForOtherUsers(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{Passphrase: olderPassphrase})
+	admin := contract.Call{Key: s.AddUser(t, "root", password("root"), session.RoleAdmin)}
+	for _, name := range []string{"ada", "mal"} {
+		user := session.NewUser{Name: name, Password: password(name), MD5Login: true}
+		if _, err := s.CreateUser(t.Context(), admin, user); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantLogin := func(user, password string, want session.Code) {
+		t.Helper()
+		challenge, err := s.IssueChallenge(t.Context(), contract.Call{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		digest := &session.PasswordDigest{Challenge: challenge.Text, Response: hexMD5(challenge.Text + hexMD5(password))}
+		_, err = s.Login(t.Context(), contract.Call{}, session.Login{User: user, Digest: digest})
+		if session.CodeOf(err) != want {
+			t.Fatalf("%s: got %v, want the code %q", user, err, want)
+		}
+	}
+	for range contract.ChallengesPerUser + 1 { // no limit while the table has much room
+		wantLogin("mal", password("mal"), "")
+	}
+	useChallenges(t, s, contract.MaxUsedChallenges/2, s.Now().Add(2*contract.ChallengeLifetime))
+	wantLogin("mal", password("mal"), session.CodeOverloaded)
+
+	wantLogin("ada", "a stranger's guess", session.CodeUnauthenticated)
+	for range contract.ChallengesPerUser {
+		wantLogin("ada", password("ada"), "")
+	}
+	if err := s.Log.Advance(contract.ChallengeLifetime); err != nil {
+		t.Fatal(err)
+	}
+	wantLogin("mal", password("mal"), "")
 }
 
 // turnTakingDirectory takes a turn during each check, as a wait for a read index does.

@@ -58,6 +58,7 @@ func NewPasswords(c Config) *Passwords {
 		hasher: c.Hasher, authenticators: c.Authenticators, logger: c.Logger, metrics: newMetrics(c.Authenticators),
 	}
 	pw.localChecks, pw.remoteChecks = c.Limits.NewPasswordCheckQueues(c.Hasher, c.Authenticators)
+	pw.challengeQuota = &challengeQuota{fsm: c.FSM, monotonic: c.Monotonic}
 	pw.chain = auth.NewAuthenticatorChain(c.Hasher, c.Authenticators, pw.recordAuthentication)
 	if c.ReportFailures {
 		pw.failures = newFailureReporter(c.Core, c.Monotonic, c.Logger)

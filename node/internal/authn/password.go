@@ -34,6 +34,8 @@ type Passwords struct {
 	remoteChecks *auth.PasswordCheckQueue // passwords that directories check
 	failures     *failureReporter         // nil = not reported
 	metrics      *metrics
+
+	challengeQuota *challengeQuota
 }
 
 // PasswordCheck is one password attempt.

@@ -21,6 +21,9 @@ func (pw *Passwords) verifyDigest(ctx context.Context, c PasswordCheck) (Passwor
 			pw.reportRejectedChallenge(c, err)
 			return PasswordResult{}, err
 		}
+		if err := pw.challengeQuota.check(c.User); err != nil {
+			return PasswordResult{}, err
+		}
 	}
 	attempt, err := pw.throttle.takeAttempt(ctx, c)
 	if err != nil {
@@ -41,6 +44,9 @@ func (pw *Passwords) verifyDigest(ctx context.Context, c PasswordCheck) (Passwor
 	case !correct || user.Disabled:
 		pw.reportFailure(c, digestFailureReason(user, correct))
 		return PasswordResult{}, contract.ErrWrongCredentials()
+	}
+	if byChallenge {
+		pw.challengeQuota.count(c.User)
 	}
 	return PasswordResult{Result: auth.Result{Checked: true}, Account: user, Attempt: attempt}, nil
 }
