@@ -50,6 +50,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	out.Work = s.effects.work
 	out.Emptied = s.effects.emptied
 	out.SealQueries, out.SealReplies = s.seals.TakeMessages()
+	m.packRecords()
 	m.defragment(out.Work)
 	return out, nil
 }

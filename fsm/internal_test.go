@@ -13,3 +13,17 @@ func (m *Machine) EvictionOrder(application string) (ids []session.ID) {
 	}
 	return ids
 }
+
+// PackAll packs every chunk that has a free slot, even while a snapshot runs.
+func (m *Machine) PackAll() {
+	m.withWriteLock(func() {
+		for _, pool := range stateOf(m).recordPools() {
+			for pool.SpareBytes() > 0 {
+				pool.PackNext()
+			}
+		}
+	})
+}
+
+// SpareRecordBytes returns the memory that PackAll would release.
+func (m *Machine) SpareRecordBytes() int64 { return stateOf(m).spareRecordBytes() }

@@ -147,6 +147,9 @@ func compareWithModel(t *testing.T, prepare func(*history)) {
 				}
 				want.entryEnds = int(l.ends)
 				applied := l.apply(commands...)
+				if l.index%(1+seed%3) == 0 { // some seeds leave chunks partly packed
+					l.m.PackAll()
+				}
 				noteVersions(h, applied)
 				results, ended := want.apply(l.index, l.clock, commands)
 				compareApplied(t, applied, commands, results, ended)

@@ -111,6 +111,7 @@ func (ss *sessionTable) clear() {
 		graces: newDueTimeQueue(), revalidations: newDueTimeQueue(), claimExpiries: newDueTimeQueue(),
 		rechecks: newDueTimeQueue(),
 	}
+	ss.recs.Attach(&ss.links)
 }
 
 // at returns a record for reading. The pointer is valid until the next call of mutable.
@@ -191,7 +192,6 @@ func (s *state) newSession(user userSlot, policy uint8) sessionRec {
 func (s *state) storeSession(rec sessionRec) sessionSlot {
 	ss := &s.sessions
 	slot := ss.recs.Alloc(s.SnapshotGen)
-	ss.links.EnsureAllocated(slot)
 	*s.sessions.mutable(slot) = rec
 	ss.byKey.Insert(s.Hasher.HashRandomBytes(rec.key[:]), slot)
 	ss.byID.Insert(s.Hasher.HashRandomBytes(rec.id[:]), slot)
@@ -244,9 +244,7 @@ func (s *state) removeSession(slot sessionSlot, cause SessionEndCause) {
 	s.arena.Free(rec.optional)
 	ss.freeSiblingLinks(slot)
 	*s.sessions.mutable(slot), *ss.links.At(slot) = sessionRec{}, sessionLinks{}
-	if ss.recs.Release(slot) {
-		ss.links.FreeChunkContaining(slot)
-	}
+	ss.recs.Release(slot)
 	ss.n--
 	s.users.dropIfUnused(rec.user)
 }

@@ -43,7 +43,7 @@ type snapshotHold struct {
 
 	// Only the applying goroutine uses these.
 	paced           bool
-	fragmentedBytes int64 // of the arena when the snapshot began
+	fragmentedBytes int64 // of the arena and the pools when the snapshot began
 	retainedFrom    int64 // state.retainedBytes when the snapshot began
 	records         int64 // of sessions and plain keys, estimated
 	stateBytes      int64 // accounted when the snapshot began
@@ -65,7 +65,7 @@ func newHold(m *Machine, content *snapshotContent) *snapshotHold {
 	tracker := s.snapshots
 	h := &snapshotHold{
 		free:            func() { tracker.End(generation) },
-		fragmentedBytes: s.arena.FragmentedBytes(), retainedFrom: s.retainedBytes(),
+		fragmentedBytes: s.arena.FragmentedBytes() + s.spareRecordBytes(), retainedFrom: s.retainedBytes(),
 		records:  int64(s.sessions.n + s.applications.KeyRecordCount()),
 		progress: make(chan struct{}, 1), content: content,
 	}
@@ -200,7 +200,7 @@ func (m *Machine) boundRetention() {
 // retainedBytes returns a number that grows by the memory that running snapshots retain. It differs between replicas.
 func (s *state) retainedBytes() int64 {
 	copied := s.sessions.recs.CopiedBytes + s.users.recs.CopiedBytes
-	return s.arena.UnusedBytes() + copied + s.applications.RetainedBytes() + s.discardedBytes
+	return s.arena.UnusedBytes() + s.spareRecordBytes() + copied + s.applications.RetainedBytes() + s.discardedBytes
 }
 
 // discardContent runs discard, which empties the state, and counts the old content as retained by running snapshots.

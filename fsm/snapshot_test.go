@@ -40,6 +40,9 @@ func TestSnapshot_IsolatedFromConcurrentEntries(t *testing.T) {
 		for range 5 {
 			l.clock += h.advance()
 			noteVersions(h, l.apply(h.entry()...))
+			if l.index%2 == 0 {
+				l.m.PackAll()
+			}
 		}
 		want := snapshotOf(t, l.m)
 		s := l.m.Snapshot()

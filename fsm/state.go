@@ -38,6 +38,8 @@ type state struct {
 	evictionBudget evictionBudget
 	effects        entryEffects
 
+	bytesAfterPacking int64 // accounted and spare, when packRecords last had work
+
 	// Of the current batch and command.
 	awaited       bool        // a caller waits for the batch's results
 	lock          sync.Locker // the write lock, which Apply holds

@@ -112,6 +112,7 @@ func (us *userTable) clear() {
 		orphans:      newOrphanIndex(),
 		applications: map[userSlot]*appdb.Application{},
 	}
+	us.recs.Attach(&us.links)
 }
 
 // at returns a record for reading. The pointer is valid until the next call of mutable.
@@ -180,7 +181,6 @@ func (us *userTable) add(name string) userSlot {
 // store inserts and indexes a record.
 func (us *userTable) store(rec userRec, name []byte) userSlot {
 	slot := us.recs.Alloc(us.env.SnapshotGen)
-	us.links.EnsureAllocated(slot)
 	rec.name = us.arena.Put(name)
 	*us.mutable(slot) = rec
 	us.byName.Insert(us.env.Hasher.HashUntrusted(name), slot)
@@ -236,9 +236,7 @@ func (us *userTable) dropIfUnused(slot userSlot) {
 	us.arena.Free(rec.revocations)
 	us.arena.Free(rec.preferences)
 	*us.mutable(slot), *us.links.At(slot) = userRec{}, userLinks{}
-	if us.recs.Release(slot) {
-		us.links.FreeChunkContaining(slot)
-	}
+	us.recs.Release(slot)
 }
 
 // isInUse reports whether a user has an account, second factors, a stored session or a place in the purge queue.

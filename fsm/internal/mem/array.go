@@ -23,27 +23,29 @@ type Slot interface{ ~uint32 }
 //
 // Arrays that a snapshot reads must be written through Mutable. Others may be written through At.
 type Array[S Slot, T any] struct {
-	chunks []*[chunkLen]T
-	gens   []uint64 // per chunk: the newest snapshot generation for which it has already been copied or newly allocated
-	Len    S        // indexes allocated, including index 0
+	directory[T]
+	gens []uint64 // per chunk: the newest snapshot generation for which it has already been copied or newly allocated
+	Len  S        // indexes allocated, including index 0
 	// CopiedBytes is the size of all chunks that were ever copied for a snapshot.
 	CopiedBytes int64
+
+	none      *[chunkLen]T // stands in for released memory, so that free slots read as zero, also in snapshots
+	allocated int          // records that have memory
 }
 
-// At returns a record for reading. The pointer is valid until the next call of Mutable.
-func (c *Array[S, T]) At(i S) *T { return &c.chunks[i>>chunkBits][i%chunkLen] }
+// At returns a record for reading. The pointer is valid until the next call of Mutable, or until it is packed.
+func (c *Array[S, T]) At(i S) *T { return c.at(uint32(i>>chunkBits), uint32(i%chunkLen)) }
 
 // Mutable returns a record for writing. snapshotGen is the generation of the newest running snapshot; 0 = none.
 func (c *Array[S, T]) Mutable(i S, snapshotGen uint64) *T {
-	chunk := i >> chunkBits
-	if c.gens[chunk] < snapshotGen {
-		own := *c.chunks[chunk]
-		c.chunks[chunk] = &own
-		c.gens[chunk] = snapshotGen
-		c.CopiedBytes += int64(reflect.TypeFor[[chunkLen]T]().Size())
+	if index := uint32(i >> chunkBits); c.gens[index] < snapshotGen {
+		c.unshare(index)
+		c.gens[index] = snapshotGen
 	}
-	return &c.chunks[chunk][i%chunkLen]
+	return c.At(i)
 }
+
+func (c *Array[S, T]) recordBytes() int64 { return int64(reflect.TypeFor[T]().Size()) }
 
 // Grow allocates the next index.
 func (c *Array[S, T]) Grow(snapshotGen uint64) S {
@@ -52,9 +54,9 @@ func (c *Array[S, T]) Grow(snapshotGen uint64) S {
 	}
 	i := c.Len
 	if int(i>>chunkBits) == len(c.chunks) {
-		c.chunks = append(c.chunks, new([chunkLen]T))
 		c.gens = append(c.gens, snapshotGen)
 	}
+	c.ensureAllocated(uint32(i))
 	c.Len++
 	return i
 }
@@ -62,17 +64,17 @@ func (c *Array[S, T]) Grow(snapshotGen uint64) S {
 // Freeze returns an immutable view of the array. Every later write must pass a newer snapshot generation, so that it
 // copies the chunks shared with the view.
 func (c *Array[S, T]) Freeze() FrozenArray[S, T] {
-	return FrozenArray[S, T]{chunks: slices.Clone(c.chunks), Len: c.Len}
+	return FrozenArray[S, T]{directory: c.clone(), Len: c.Len}
 }
 
 // FrozenArray is an immutable chunked array.
 type FrozenArray[S Slot, T any] struct {
-	chunks []*[chunkLen]T
-	Len    S
+	directory[T]
+	Len S
 }
 
 // At returns a record for reading; i must be below Len.
-func (f FrozenArray[S, T]) At(i S) *T { return &f.chunks[i>>chunkBits][i%chunkLen] }
+func (f FrozenArray[S, T]) At(i S) *T { return f.at(uint32(i>>chunkBits), uint32(i%chunkLen)) }
 
 // CountChunksCopiedSince counts the chunks that were allocated or copied while snapshotGen was the generation of the
 // newest running snapshot.

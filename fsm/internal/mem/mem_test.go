@@ -188,6 +188,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	var r Pool[uint32, uint64]
 	var beside Array[uint32, uint64]
+	r.Attach(&beside)
 	want := map[uint32]uint64{}
 	shared := uint64(0)
 	var frozenThen FrozenArray[uint32, uint64]
@@ -195,17 +196,24 @@ func TestRecords_MatchesMap(t *testing.T) {
 	for step := uint64(1); step < 60_000; step++ {
 		if step%1000 == 0 {
 			shared++
-			for i, v := range then {
-				if *frozenThen.At(i) != v {
+			for i := range frozenThen.Len {
+				if *frozenThen.At(i) != then[i] {
 					t.Fatalf("step %d: a snapshot's record has changed", step)
 				}
 			}
 			frozenThen, then = r.Freeze(), maps.Clone(want)
 		}
+		switch n := random.IntN(100); {
+		case n < 20:
+			r.PackNext()
+		case n < 30 && r.IsDefragRunning():
+			r.DefragNext()
+		case n == 30 && !r.IsDefragRunning():
+			r.BeginDefrag()
+		}
 		// It grows to thousands and shrinks to few, again and again.
 		if grows := step/10_000%2 == 0; random.IntN(10) < 7 == grows || len(want) == 0 {
 			i := r.Alloc(shared)
-			beside.EnsureAllocated(i)
 			if _, used := want[i]; used || i == 0 || *r.At(i) != 0 || *beside.At(i) != 0 {
 				t.Fatalf("step %d: place %d is not free", step, i)
 			}
@@ -218,9 +226,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 				t.Fatalf("step %d: the record at %d has changed", step, i)
 			}
 			*r.Mutable(i, shared), *beside.At(i) = 0, 0
-			if r.Release(i) {
-				beside.FreeChunkContaining(i)
-			}
+			r.Release(i)
 			delete(want, i)
 			break
 		}
@@ -230,13 +236,32 @@ func TestRecords_MatchesMap(t *testing.T) {
 		r.Release(i)
 	}
 	kept := 0
-	for _, chunk := range r.chunks {
-		if chunk != r.none {
+	for i, chunk := range r.chunks {
+		if chunk != r.none || r.packedSlots(uint32(i)) != 0 {
 			kept++
 		}
 	}
 	if len(r.chunks) < 100 || kept > 2 { // that of index 0, and one to spare
 		t.Errorf("%d of %d chunks have memory, and none has a record", kept, len(r.chunks))
+	}
+}
+
+// Callers hold pointers to records while they add and remove others.
+func TestPool_AllocAndReleaseMoveNoRecord(t *testing.T) {
+	t.Parallel()
+	var r Pool[uint32, uint64]
+	kept, removed := r.Alloc(0), r.Alloc(0)
+	r.PackNext()
+	if got := r.SpareBytes(); got != 0 {
+		t.Fatalf("a packed pool has %d spare bytes", got)
+	}
+	record := r.At(kept)
+	r.Release(removed)
+	for range 2 * chunkLen {
+		r.Alloc(0)
+	}
+	if r.At(kept) != record {
+		t.Error("the record has moved")
 	}
 }
 

@@ -2,63 +2,62 @@ package mem
 
 import "math/bits"
 
-// Pool is a chunked array whose slots are reused. It frees the memory of empty chunks.
+// Pool is a chunked array whose slots are reused. It frees the memory of empty chunks at once, and that of other free
+// slots when its owner packs it. A free slot reads as zero, and must not be written.
 type Pool[S Slot, T any] struct {
 	Array[S, T]
-	places slotAllocator
-	taken  []uint16     // bitmap of used slots per chunk
-	none   *[chunkLen]T // shared by all released chunks, so free slots read as zero, also in snapshots
+	places   slotAllocator
+	taken    []slotMask // per chunk
+	attached []ParallelArray
+
+	lastPacked uint32 // the chunk that PackNext visited last
+	defragEnd  uint32 // the chunks before it await DefragNext
 }
 
-// Alloc allocates a slot, whose record is zero.
+// ParallelArray is an *Array of any type.
+type ParallelArray interface {
+	ensureAllocated(slot uint32)
+	pack(index uint32, slots slotMask)
+	recordBytes() int64
+}
+
+// Attach makes an empty pool manage the memory of an empty array that is indexed by its slots. Snapshots must not read
+// that array.
+func (r *Pool[S, T]) Attach(a ParallelArray) { r.attached = append(r.attached, a) }
+
+// Alloc allocates a slot, whose record is zero. It moves no other record.
 func (r *Pool[S, T]) Alloc(snapshotGen uint64) S {
 	if len(r.chunks) == 0 {
-		r.places.alloc(chunkLen) // reserve index 0
-		r.none = new([chunkLen]T)
-		r.appendChunk(snapshotGen)
-		r.taken[0] = 1
+		r.alloc(snapshotGen) // reserve index 0
 	}
-	chunk, fresh := r.places.alloc(chunkLen)
-	switch {
-	case int(chunk) == len(r.chunks):
-		r.appendChunk(snapshotGen)
-	case fresh:
-		r.chunks[chunk], r.gens[chunk] = new([chunkLen]T), snapshotGen
-	}
-	at := uint32(bits.TrailingZeros16(^r.taken[chunk]))
-	r.taken[chunk] |= 1 << at
-	i := S(chunk<<chunkBits | at)
-	r.Len = max(r.Len, i+1)
-	return i
+	return r.alloc(snapshotGen)
 }
 
-func (r *Pool[S, T]) appendChunk(snapshotGen uint64) {
-	r.chunks = append(r.chunks, new([chunkLen]T))
-	r.gens = append(r.gens, snapshotGen)
-	r.taken = append(r.taken, 0)
+func (r *Pool[S, T]) alloc(snapshotGen uint64) S {
+	index, fresh := r.places.alloc(chunkLen)
+	if int(index) == len(r.chunks) {
+		r.gens = append(r.gens, 0)
+		r.taken = append(r.taken, 0)
+	}
+	if fresh {
+		r.gens[index] = snapshotGen
+	}
+	at := uint32(bits.TrailingZeros16(uint16(^r.taken[index])))
+	r.taken[index] |= 1 << at
+	slot := index<<chunkBits | at
+	r.ensureAllocated(slot)
+	for _, a := range r.attached {
+		a.ensureAllocated(slot)
+	}
+	r.Len = max(r.Len, S(slot)+1)
+	return S(slot)
 }
 
-// Release frees a slot whose record is zero again. It reports whether that freed the memory of its chunk.
-func (r *Pool[S, T]) Release(i S) (gone bool) {
-	chunk := uint32(i >> chunkBits)
-	r.taken[chunk] &^= 1 << (i % chunkLen)
-	gone = r.places.free(chunk, chunkLen)
-	if gone {
-		r.chunks[chunk] = r.none
-	}
-	return gone
-}
-
-// EnsureAllocated allocates the memory for index i, in an array that is indexed by the slots of a Pool.
-func (c *Array[S, T]) EnsureAllocated(i S) {
-	chunk := int(i >> chunkBits)
-	for len(c.chunks) <= chunk {
-		c.chunks = append(c.chunks, nil)
-	}
-	if c.chunks[chunk] == nil {
-		c.chunks[chunk] = new([chunkLen]T)
+// Release frees a slot whose records are zero again, also in attached arrays. It moves no other record.
+func (r *Pool[S, T]) Release(i S) {
+	index := uint32(i >> chunkBits)
+	r.taken[index] &^= 1 << (i % chunkLen)
+	if gone := r.places.free(index, chunkLen); gone {
+		r.packChunk(index)
 	}
 }
-
-// FreeChunkContaining frees the chunk that contains index i, in an array that is indexed by the slots of a Pool.
-func (c *Array[S, T]) FreeChunkContaining(i S) { c.chunks[i>>chunkBits] = nil }

@@ -6,8 +6,8 @@ const (
 	tableLoadNum  = 4 // a shard grows beyond 4/5 full,
 	tableLoadDen  = 5
 	tableGrowthBy = 4 // by a quarter
-	tableSparse   = 4 // a shard shrinks below 1/4 full,
-	tableShrink   = 2 // to half full
+	tableSparse   = 2 // a shard shrinks below half full,
+	tableSpareBy  = 2 // to its entries plus a half
 )
 
 // Table maps hashes to slots by open addressing with linear probing. It has 256 shards, so growth rehashes only a small
@@ -126,6 +126,6 @@ func (t *Table[S]) Remove(hash uint64, slot S) {
 	s.n--
 	t.Len--
 	if s.n*tableSparse < size && size > tableMinSize {
-		s.resize(s.n * tableShrink)
+		s.resize(s.n + s.n/tableSpareBy)
 	}
 }

@@ -46,7 +46,9 @@ type Map[V any] struct {
 
 // New returns an empty map. Each write reads the generation of the newest running snapshot from *snapshotGen.
 func New[V any](order EvictionOrder, hasher mem.Hasher, snapshotGen *uint64) *Map[V] {
-	return &Map[V]{order: order, hasher: hasher, snapshotGen: snapshotGen}
+	m := &Map[V]{order: order, hasher: hasher, snapshotGen: snapshotGen}
+	m.entries.Attach(&m.positions)
+	return m
 }
 
 // Len returns the number of entries, including expired ones.
@@ -87,7 +89,6 @@ func (m *Map[V]) Put(e Entry[V], maxLen int) {
 		m.remove(m.heap[0])
 	}
 	slot := m.entries.Alloc(*m.snapshotGen)
-	m.positions.EnsureAllocated(slot)
 	m.serial++
 	e.serial = m.serial
 	*m.entries.Mutable(slot, *m.snapshotGen) = e
@@ -137,9 +138,7 @@ func (m *Map[V]) remove(slot uint32) {
 	e := m.entries.Mutable(slot, *m.snapshotGen)
 	m.byKey.Remove(m.hasher.HashUntrusted(e.Key[:]), slot)
 	*e = Entry[V]{}
-	if m.entries.Release(slot) {
-		m.positions.FreeChunkContaining(slot)
-	}
+	m.entries.Release(slot)
 }
 
 func (m *Map[V]) evictsBefore(a, b uint32) bool {
