@@ -49,7 +49,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
 	}
-	if len(s.sessions.delegated[presented.slot]) >= contract.MaxDelegatedSessions {
+	if len(s.sessions.delegated.Get(presented.slot)) >= contract.MaxDelegatedSessions {
 		s.removeSession(s.sessions.siteSessionToEvict(presented.slot), CauseReplaced)
 	}
 	slot := s.createDelegatedSession(c, presented.slot, key, id)
@@ -105,7 +105,7 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent sessionSlot) *s
 		return errDelegatedRoleNotHeld()
 	case c.Site != "" && (!isAtSite || rec.isPermanent()):
 		return contract.ErrOutsideAudience()
-	case len(s.sessions.delegated[parent]) >= contract.MaxDelegatedSessions &&
+	case len(s.sessions.delegated.Get(parent)) >= contract.MaxDelegatedSessions &&
 		(c.Site == "" || s.sessions.siteSessionToEvict(parent) == 0):
 		return errTooManyDelegatedSessions()
 	case s.sessions.n >= maxSessions:
@@ -158,8 +158,8 @@ func (s *state) createDelegatedSession(
 
 // removeDelegatedSessions removes the delegated sessions of a parent.
 func (s *state) removeDelegatedSessions(slot sessionSlot) {
-	if children := s.sessions.delegated[slot]; children != nil {
-		delete(s.sessions.delegated, slot)
+	if children := s.sessions.delegated.Get(slot); children != nil {
+		s.sessions.delegated.Delete(slot)
 		for _, child := range children {
 			s.removeAndReport(child, CauseParent)
 		}

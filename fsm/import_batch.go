@@ -77,7 +77,7 @@ func (b *sessionImportBatch) checkParent(s *state, n *decodedSession) *session.E
 	parent, siblings := b.byID[id], b.delegated[id]
 	if slot := s.sessions.findByID(id); slot != 0 {
 		parent = s.sessions.at(slot)
-		siblings += len(s.sessions.delegated[slot])
+		siblings += len(s.sessions.delegated.Get(slot))
 	}
 	var reason string
 	switch {

@@ -23,7 +23,7 @@ func (m *Machine) MemoryBytes() int64 {
 
 func (s *state) sessionAndUserBytes() int64 {
 	users := s.users.count()
-	pinBytes := int64(len(s.users.bySubject)) * pinIndexBytes
+	pinBytes := int64(s.users.bySubject.Len()) * pinIndexBytes
 	return s.arena.Bytes + int64(s.sessions.n)*budget.SessionRecordBytes + int64(users)*budget.UserRecordBytes + pinBytes
 }
 

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/hydrastore/hydrastore/session"
+import (
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/session"
+)
 
 // A node-local session (CreateSession.node_only) is owned by the node that created it. Only that node accepts its key,
 // lists it and includes it in statistics. Otherwise it is a normal session: limits count it, it expires, and revoking
@@ -15,7 +18,7 @@ type ownerNodeTable struct {
 type ownerNode struct {
 	id     string
 	stored int
-	active map[userSessionListKey]int // sessions that are not revoked
+	active mem.Map[userSessionListKey, int] // sessions that are not revoked
 }
 
 // userSessionListKey identifies one of a user's two session lists: permanent or non-permanent.
@@ -34,7 +37,7 @@ func (ss *sessionTable) ensureOwnerNodeIndex(id string) uint32 {
 		n.indexes = map[string]uint32{}
 	}
 	index := uint32(len(n.all))
-	n.all, n.indexes[id] = append(n.all, &ownerNode{id: id, active: map[userSessionListKey]int{}}), index
+	n.all, n.indexes[id] = append(n.all, &ownerNode{id: id}), index
 	return index
 }
 
@@ -85,9 +88,9 @@ func (ss *sessionTable) adjustNodeCounts(rec *sessionRec, delta int, active bool
 		return
 	}
 	key := userSessionListKey{rec.user, rec.isPermanent()}
-	owner.active[key] += delta
-	if owner.active[key] == 0 {
-		delete(owner.active, key)
+	owner.active.Put(key, owner.active.Get(key)+delta)
+	if owner.active.Get(key) == 0 {
+		owner.active.Delete(key)
 	}
 }
 
@@ -96,13 +99,13 @@ func (ss *sessionTable) adjustNodeCounts(rec *sessionRec, delta int, active bool
 func (ss *sessionTable) subtractUserFromNodeCounts(user userSlot, permanent bool, survivor sessionSlot) {
 	key := userSessionListKey{user, permanent}
 	for _, n := range ss.nodes.all {
-		delete(n.active, key)
+		n.active.Delete(key)
 	}
 	if survivor == 0 {
 		return
 	}
 	if r := ss.at(survivor); r.flags&sessionNodeLocal != 0 {
-		ss.nodes.all[ss.optionalFieldsOf(r).node].active[key] = 1
+		ss.nodes.all[ss.optionalFieldsOf(r).node].active.Put(key, 1)
 	}
 }
 
@@ -115,7 +118,7 @@ func (ss *sessionTable) countOnOtherNodes(node string, user userSlot) (count int
 		case user == 0:
 			count += n.stored
 		default:
-			count += n.active[userSessionListKey{user, false}] + n.active[userSessionListKey{user, true}]
+			count += n.active.Get(userSessionListKey{user, false}) + n.active.Get(userSessionListKey{user, true})
 		}
 	}
 	return count

@@ -57,7 +57,7 @@ func (us *userTable) setPin(slot userSlot, p session.Pin) {
 	u := us.mutable(slot)
 	us.arena.Replace(&u.details, encodePin(p))
 	u.flags |= userHasPin
-	us.bySubject[pinHash(p)] = slot
+	us.bySubject.Put(pinHash(p), slot)
 }
 
 // releasePin removes the pin of a user, if it has one.
@@ -66,14 +66,14 @@ func (us *userTable) releasePin(slot userSlot) {
 		return
 	}
 	u := us.mutable(slot)
-	delete(us.bySubject, pinHash(us.pinOf(u)))
+	us.bySubject.Delete(pinHash(us.pinOf(u)))
 	us.arena.Replace(&u.details, nil)
 	u.flags &^= userHasPin
 }
 
 // checkPin checks that a subject may log in as the user in slot, which is 0 without a record.
 func (s *state) checkPin(slot userSlot, p session.Pin) *session.Error {
-	pinned := s.users.bySubject[pinHash(p)]
+	pinned := s.users.bySubject.Get(pinHash(p))
 	switch {
 	case pinned != 0 && s.users.at(pinned).isDisabled():
 		return contract.ErrUserDisabled()
@@ -134,7 +134,7 @@ func (us *userTable) checkPinsUnique(users []decodedUser) *session.Error {
 		if p == (session.Pin{}) {
 			continue
 		}
-		if seen[p] || us.bySubject[pinHash(p)] != 0 {
+		if seen[p] || us.bySubject.Get(pinHash(p)) != 0 {
 			return session.Invalid("pin", "is that of another user")
 		}
 		seen[p] = true

@@ -45,7 +45,7 @@ func (s *state) revokeIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 		return err
 	}
 	if by.isAdmin() {
-		s.suspendSiteKeys(s.users.bySubject[subject]) // also if the user has no session
+		s.suspendSiteKeys(s.users.bySubject.Get(subject)) // also if the user has no session
 	}
 	count, more := s.revokeByProviderIdentity(by, revokedIdentity(c))
 	for _, name := range c.RealmUsers {

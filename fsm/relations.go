@@ -113,10 +113,7 @@ func (ss *sessionTable) indexRelations(slot sessionSlot) {
 	x := ss.relationsOf(rec)
 	if rec.isDelegated() {
 		parent := ss.parentOf(rec)
-		if ss.delegated == nil {
-			ss.delegated = map[sessionSlot][]sessionSlot{}
-		}
-		ss.delegated[parent] = append(ss.delegated[parent], slot)
+		ss.delegated.Put(parent, append(ss.delegated.Get(parent), slot))
 	}
 	ss.indexSiteKey(slot)
 	ss.scheduleRevalidation(slot, x.claims)
@@ -138,11 +135,11 @@ func (s *state) unindexRelations(slot sessionSlot) {
 	}
 	if rec.isDelegated() {
 		parent := s.sessions.parentOf(rec)
-		if all := s.sessions.delegated[parent]; all != nil { // nil while the parent itself is being removed
+		if all := s.sessions.delegated.Get(parent); all != nil { // nil while the parent itself is being removed
 			all = slices.DeleteFunc(all, func(child sessionSlot) bool { return child == slot })
-			s.sessions.delegated[parent] = all
+			s.sessions.delegated.Put(parent, all)
 			if len(all) == 0 {
-				delete(s.sessions.delegated, parent)
+				s.sessions.delegated.Delete(parent)
 			}
 		}
 	}

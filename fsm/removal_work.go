@@ -76,7 +76,7 @@ func (ss *sessionTable) removalsWith(slot sessionSlot) int {
 	if slot == 0 {
 		return 0
 	}
-	return 1 + len(ss.delegated[slot])
+	return 1 + len(ss.delegated.Get(slot))
 }
 
 func (ss *sessionTable) removalsByID(id []byte) int {

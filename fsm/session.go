@@ -87,9 +87,9 @@ type sessionTable struct {
 	byID       mem.Table[sessionSlot]
 	byAddress  mem.Table[sessionSlot] // maps a client network to the root of the treap of its sessions
 	order      mem.SeqIndex[sessionSlot]
-	nodes      ownerNodeTable                // that own sessions
-	delegated  map[sessionSlot][]sessionSlot // delegated sessions by parent slot, in creation order
-	siteKeys   map[userSlot][]sessionSlot    // in creation order
+	nodes      ownerNodeTable                      // that own sessions
+	delegated  mem.Map[sessionSlot, []sessionSlot] // delegated sessions by parent slot, in creation order
+	siteKeys   mem.Map[userSlot, []sessionSlot]    // in creation order
 	identities *btree.BTreeG[providerIdentityIndexEntry]
 	graces     *btree.BTreeG[sessionDueTime]
 	// the sessions of identity providers and directories, by their next revalidation or recheck, and by their expiry

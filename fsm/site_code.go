@@ -34,7 +34,7 @@ func (ss *sessionTable) browserSessionOf(slot sessionSlot) sessionSlot {
 // siteSessionToEvict returns the oldest site session of a parent that awaits its code, or else its oldest site session,
 // or 0. The browser gets a new one without a password.
 func (ss *sessionTable) siteSessionToEvict(parent sessionSlot) sessionSlot {
-	children := ss.delegated[parent]
+	children := ss.delegated.Get(parent)
 	for _, matches := range [...]func(*sessionRec) bool{ss.awaitsSiteCode, ss.isSiteSession} {
 		if i := slices.IndexFunc(children, func(c sessionSlot) bool { return matches(ss.at(c)) }); i >= 0 {
 			return children[i]
@@ -62,7 +62,7 @@ func (s *state) redeemSiteCode(c *fsmpb.RedeemSiteCode, r *fsmpb.Result) *sessio
 	}
 	s.setSessionActor(slot, c.Address)
 	site := s.sessions.relationsOf(s.sessions.at(slot)).audience
-	for _, sibling := range slices.Clone(s.sessions.delegated[s.sessions.browserSessionOf(slot)]) {
+	for _, sibling := range slices.Clone(s.sessions.delegated.Get(s.sessions.browserSessionOf(slot))) {
 		// Another tab may be about to redeem its code, so that session stays.
 		if rec := s.sessions.at(sibling); s.sessions.isSiteSession(rec) && !s.sessions.awaitsSiteCode(rec) &&
 			s.sessions.relationsOf(rec).audience == site {

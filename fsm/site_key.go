@@ -83,7 +83,7 @@ func (s *state) checkSiteKeyCreator(r *sessionRec) *session.Error {
 		return errSiteKeyForbidden("log in with a second factor first")
 	case p.PermanentCounted: // keys would fill the session limits, and no login could evict them
 		return errSiteKeyForbidden("the policy " + p.Name + " counts permanent sessions")
-	case len(s.sessions.siteKeys[r.user]) >= contract.MaxSiteKeys:
+	case len(s.sessions.siteKeys.Get(r.user)) >= contract.MaxSiteKeys:
 		return errSiteKeyForbidden(fmt.Sprintf("a user has at most %d keys; delete one first", contract.MaxSiteKeys))
 	case s.sessions.n >= maxSessions:
 		return reject.ClusterLimit("sessions")
@@ -102,14 +102,14 @@ func (s *state) confirmedKeyClaims(user userSlot, of sessionClaims) sessionClaim
 
 // confirmSiteKeys renews the keys of a user whom a directory or an identity provider has just confirmed.
 func (s *state) confirmSiteKeys(user userSlot, claims sessionClaims) {
-	for _, slot := range s.sessions.siteKeys[user] {
+	for _, slot := range s.sessions.siteKeys.Get(user) {
 		s.sessions.setClaims(slot, s.confirmedKeyClaims(user, claims))
 	}
 }
 
 // suspendSiteKeys suspends the keys of a user until the next confirmation. user may be 0.
 func (s *state) suspendSiteKeys(user userSlot) {
-	for _, slot := range s.sessions.siteKeys[user] {
+	for _, slot := range s.sessions.siteKeys.Get(user) {
 		s.sessions.setClaims(slot, sessionClaims{expiryMS: suspendedMS})
 	}
 }
@@ -118,7 +118,7 @@ func (s *state) suspendSiteKeys(user userSlot) {
 // keys, because any of those sessions may have created one. A user without an account may have no record afterwards.
 func (s *state) revokeLoginsAndSiteKeys(user userSlot, exempt uint64) uint64 {
 	count := s.markUserSessionsRevoked(user, false, exempt)
-	for _, slot := range slices.Clone(s.sessions.siteKeys[user]) {
+	for _, slot := range slices.Clone(s.sessions.siteKeys.Get(user)) {
 		if s.isActive(slot) {
 			s.removeAndReport(slot, CauseRevoked)
 			count++
@@ -133,10 +133,7 @@ func (ss *sessionTable) indexSiteKey(slot sessionSlot) {
 	if !r.isSiteKey() {
 		return
 	}
-	if ss.siteKeys == nil {
-		ss.siteKeys = map[userSlot][]sessionSlot{}
-	}
-	ss.siteKeys[r.user] = append(ss.siteKeys[r.user], slot)
+	ss.siteKeys.Put(r.user, append(ss.siteKeys.Get(r.user), slot))
 }
 
 func (ss *sessionTable) unindexSiteKey(slot sessionSlot) {
@@ -144,9 +141,9 @@ func (ss *sessionTable) unindexSiteKey(slot sessionSlot) {
 	if !r.isSiteKey() {
 		return
 	}
-	ss.siteKeys[r.user] = slices.DeleteFunc(ss.siteKeys[r.user], func(key sessionSlot) bool { return key == slot })
-	if len(ss.siteKeys[r.user]) == 0 {
-		delete(ss.siteKeys, r.user)
+	ss.siteKeys.Put(r.user, slices.DeleteFunc(ss.siteKeys.Get(r.user), func(key sessionSlot) bool { return key == slot }))
+	if len(ss.siteKeys.Get(r.user)) == 0 {
+		ss.siteKeys.Delete(r.user)
 	}
 }
 

@@ -73,7 +73,7 @@ type userTable struct {
 
 	orphans *btree.BTreeG[orphanUser]
 
-	bySubject map[contract.ProviderIdentityHash]userSlot // the users with a pin
+	bySubject mem.Map[contract.ProviderIdentityHash, userSlot] // the users with a pin
 
 	applications map[userSlot]*appdb.Application // by the slots of their accounts
 
@@ -108,7 +108,6 @@ func (us *userTable) clear() {
 		serial: us.serial, floor: us.floor, purgeTurn: us.purgeTurn,
 		accounts:     btree.NewG(treeDegree, byName),
 		enrolled:     btree.NewG(treeDegree, byName),
-		bySubject:    map[contract.ProviderIdentityHash]userSlot{},
 		orphans:      newOrphanIndex(),
 		applications: map[userSlot]*appdb.Application{},
 	}

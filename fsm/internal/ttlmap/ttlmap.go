@@ -4,6 +4,7 @@ package ttlmap
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 )
@@ -31,6 +32,14 @@ const (
 
 // maxExpiries bounds the work of one Expire. It exceeds what a usual log entry adds.
 const maxExpiries = 4096
+
+const (
+	// maxPacks bounds the chunks that one Expire packs.
+	maxPacks = 32
+	// The heap shrinks when it uses less than heapSparsePart of a capacity above minHeapCapacity.
+	heapSparsePart  = 4
+	minHeapCapacity = 1024
+)
 
 // Map holds entries until Expire or an eviction removes them. Pointers to entries are valid until the next write.
 type Map[V any] struct {
@@ -117,6 +126,20 @@ func (m *Map[V]) DeleteFunc(match func(*Entry[V]) bool) {
 func (m *Map[V]) Expire(nowMS int64) {
 	for n := 0; n < maxExpiries && len(m.heap) > 0 && m.entries.At(m.heap[0]).ExpiryMS <= nowMS; n++ {
 		m.remove(m.heap[0])
+	}
+	m.shrink()
+}
+
+// shrink releases some memory of removed entries, unless a snapshot would retain it.
+func (m *Map[V]) shrink() {
+	if *m.snapshotGen != 0 {
+		return
+	}
+	for n := 0; n < maxPacks && m.entries.IsSparse(); n++ {
+		m.entries.PackNext()
+	}
+	if cap(m.heap) > max(minHeapCapacity, heapSparsePart*len(m.heap)) {
+		m.heap = slices.Clone(m.heap)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 type entry = ttlmap.Entry[int]
@@ -71,5 +72,22 @@ func TestMap_MatchesSliceModel(t *testing.T) {
 				shared++
 			}
 		}
+	}
+}
+
+// Otherwise each owner of a Shared could keep the memory of the common limit. Not parallel: it measures the heap.
+func TestMap_ReleasesExpiredEntries(t *testing.T) {
+	const count, keepOneIn = 64_000, 16
+	m := ttlmap.New[int](ttlmap.ByExpiry, 7, new(uint64))
+	empty := testutil.LiveHeapBytes()
+	for n := range count {
+		m.Put(entry{Key: ttlmap.Key{byte(n), byte(n >> 8)}, ExpiryMS: int64(1 + n%keepOneIn)}, count)
+	}
+	full := testutil.LiveHeapBytes() - empty
+	for range 200 {
+		m.Expire(keepOneIn - 1)
+	}
+	if left := testutil.LiveHeapBytes() - empty; left > full/4 || m.Len() != count/keepOneIn {
+		t.Errorf("%d of %d entries take %d of %d bytes", m.Len(), count, left, full)
 	}
 }
