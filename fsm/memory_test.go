@@ -175,6 +175,33 @@ func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 	}
 }
 
+// Each length is just above a size class of Go's allocator. Not parallel: it measures the heap.
+func TestMemoryBytes_CoverSizeClasses(t *testing.T) {
+	const totalBytes = 4 << 20
+	for _, c := range []struct {
+		command string // KEY is a short name, and TEXT has the length
+		length  int
+	}{
+		{"set TEXT v", 769}, {"set KEY TEXT", 3457}, {"set KEY TEXT", 32769}, {"append KEY TEXT", 4097},
+		{"hset KEY TEXT TEXT", 3457}, {"sadd KEY TEXT", 6913}, {"zadd KEY 1 TEXT", 4097}, {"rpush KEY TEXT", 32769},
+		{"xadd KEY * field TEXT", 4097},
+	} {
+		a := newShop(t, fsm.Options{})
+		heap, accounted := testutil.LiveHeapBytes(), a.m.MemoryBytes()
+		for n := range totalBytes / c.length {
+			placeholders := strings.NewReplacer("KEY", fmt.Sprint(n), "TEXT", fmt.Sprintf("%0*d", c.length, n))
+			words := strings.Fields(placeholders.Replace(c.command))
+			a.done(operation(words[0], words[1:]...))
+		}
+		a.entries = nil
+		heap, accounted = testutil.LiveHeapBytes()-heap, a.m.MemoryBytes()-accounted
+		t.Logf("%v: the heap has %.3f of the accounted bytes", c, float64(heap)/float64(accounted))
+		if heap > accounted+accounted/50 {
+			t.Errorf("%v: the keys take %d bytes, but count %d", c, heap, accounted)
+		}
+	}
+}
+
 // Otherwise a service's logins would fill a small node or store, although none of their sessions is left.
 func TestBudget_BoundsTablesThatAreNotAccounted(t *testing.T) {
 	t.Parallel()

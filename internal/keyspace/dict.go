@@ -77,7 +77,7 @@ func (d dict[V]) get(name string) (value V, found bool) {
 // insert adds a new name at the index from find. In a small dict any index is valid.
 func (d dict[V]) insert(i int, name string, value V) dict[V] {
 	d.entries = d.entries.insert(i, dictEntry[V]{value: value, hash: hashName(name), name: name})
-	d.nameBytes += allocSize(name)
+	d.nameBytes += AllocSize(name)
 	if d.len() == maxSmall+1 {
 		d.entries = d.sortedByHash()
 	}
@@ -96,7 +96,7 @@ func (d dict[V]) appendUnique(entries []dictEntry[V]) (dict[V], error) {
 	}
 	for i := range entries {
 		entries[i].hash = hashName(entries[i].name)
-		d.nameBytes += allocSize(entries[i].name)
+		d.nameBytes += AllocSize(entries[i].name)
 	}
 	if want <= maxSmall {
 		d.entries = newTree(entries)
@@ -196,7 +196,7 @@ func (d dict[V]) merge(m Meter, entries []dictEntry[V], replaced func(V)) (dict[
 			e.name = old.name
 			span.end++
 		} else {
-			d.nameBytes += allocSize(e.name)
+			d.nameBytes += AllocSize(e.name)
 		}
 		edits = append(edits, edit[dictEntry[V]]{span, entries[i : i+1]})
 	}
@@ -234,7 +234,7 @@ func (d dict[V]) removeAll(m Meter, names []string) (dict[V], []dictEntry[V], er
 	removed := make([]dictEntry[V], len(indexes))
 	for i, index := range indexes {
 		removed[i] = d.entries.at(index)
-		d.nameBytes -= allocSize(removed[i].name)
+		d.nameBytes -= AllocSize(removed[i].name)
 	}
 	d.entries = d.entries.removeAll(indexes)
 	return d, removed, nil
@@ -246,7 +246,7 @@ func (d dict[V]) filter(keep func(*dictEntry[V]) bool) dict[V] {
 		if keep(e) {
 			return true
 		}
-		d.nameBytes -= allocSize(e.name)
+		d.nameBytes -= AllocSize(e.name)
 		return false
 	})
 	return d

@@ -90,7 +90,7 @@ func newFields(pairs []string) (fields []dictEntry[string], valueBytes int) {
 	fields = make([]dictEntry[string], 0, len(pairs)/2)
 	for pair := range slices.Chunk(pairs, 2) {
 		fields = append(fields, dictEntry[string]{name: strings.Clone(pair[0]), value: strings.Clone(pair[1])})
-		valueBytes += allocSize(pair[1])
+		valueBytes += AllocSize(pair[1])
 	}
 	return fields, valueBytes
 }
@@ -99,7 +99,7 @@ func newFields(pairs []string) (fields []dictEntry[string], valueBytes int) {
 func (h Hash) put(m Meter, pairs ...string) (_ Hash, err error) {
 	fields, valueBytes := newFields(pairs)
 	h.valueBytes += valueBytes
-	h.fields, err = h.fields.putAll(m, fields, func(old string) { h.valueBytes -= allocSize(old) })
+	h.fields, err = h.fields.putAll(m, fields, func(old string) { h.valueBytes -= AllocSize(old) })
 	return h, err
 }
 
@@ -107,7 +107,7 @@ func (h Hash) removeAll(m Meter, fields []string) (Hash, error) {
 	rest, removed, err := h.fields.removeAll(m, fields)
 	h.fields = rest
 	for _, e := range removed {
-		h.valueBytes -= allocSize(e.value)
+		h.valueBytes -= AllocSize(e.value)
 	}
 	return h, err
 }

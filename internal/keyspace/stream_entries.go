@@ -16,13 +16,13 @@ type streamEntries struct {
 
 func (e streamEntries) len() int { return e.older.len() + len(e.newest) }
 
-// bytes returns the sum of the entries' allocSize.
+// bytes returns the sum of the entries' AllocSize.
 func (e streamEntries) bytes() (n int) {
 	if e.older != nil {
 		n = e.older.bytes
 	}
 	for _, entry := range e.newest {
-		n += allocSize(entry)
+		n += AllocSize(entry)
 	}
 	return n
 }

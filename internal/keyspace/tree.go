@@ -20,14 +20,14 @@ type tree[T any] struct {
 	items    []T        // of a leaf
 	children []*tree[T] // of an inner node
 	count    int        // items in the subtree
-	bytes    int        // the sum of their allocSize if they are strings, so that a list knows its size after a cut
+	bytes    int        // the sum of their AllocSize if they are strings, so that a list knows its size after a cut
 }
 
 func newNode[T any](items []T, children []*tree[T]) *tree[T] {
 	t := &tree[T]{items: items, children: children, count: len(items)}
 	elements, _ := any(items).([]string)
 	for _, element := range elements {
-		t.bytes += allocSize(element)
+		t.bytes += AllocSize(element)
 	}
 	for _, child := range children {
 		t.count += child.count

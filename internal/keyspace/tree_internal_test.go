@@ -56,7 +56,7 @@ func TestTree_EditsMatchSlice(t *testing.T) {
 			continue
 		}
 		checkShape(t, got, 1)
-		if got.bytes != len(want)*allocSize("1") {
+		if got.bytes != len(want)*AllocSize("1") {
 			t.Fatalf("step %d: %d items have %d bytes", step, len(want), got.bytes)
 		}
 	}

@@ -110,7 +110,7 @@ func appendToString(v Value, elements []string) (Value, error) {
 func (String) Type() Type { return TypeString }
 
 // Size implements [Value].
-func (s String) Size() int { return stringOverhead + allocSize(string(s)) }
+func (s String) Size() int { return stringOverhead + AllocSize(string(s)) }
 
 // Elements implements [Value].
 func (s String) Elements() iter.Seq[string] {
@@ -118,19 +118,15 @@ func (s String) Elements() iter.Seq[string] {
 }
 
 // Bytes of heap besides the strings, on 64-bit platforms. TestValue_SizeEstimatesHeap compares them with the runtime's
-// figures. Quotas are enforced in the state machine, so these numbers are part of the log format.
+// figures. Quotas are enforced in the state machine, so these numbers are part of the log format. Those of elements
+// cover the least favourable width of nodes.
 const (
 	stringOverhead       = 16
 	treeOverhead         = 80
 	listOverhead         = 64
-	listElementOverhead  = 21
+	listElementOverhead  = 23
 	streamOverhead       = 80
-	setMemberOverhead    = 29
-	hashFieldOverhead    = 46
-	scoredMemberOverhead = 66
+	setMemberOverhead    = 31
+	hashFieldOverhead    = 51
+	scoredMemberOverhead = 72
 )
-
-// allocSize approximates the size classes of Go's allocator: multiples of 16 bytes, then steps of up to an eighth.
-func allocSize(s string) int {
-	return (len(s) + len(s)/32*2 + 15) &^ 15
-}

@@ -18,15 +18,15 @@ type Item struct {
 	keyspace.Entry
 }
 
-// itemOverhead is the size class of an Item, its pointers in two half-full trees, and the padding of its name.
-const itemOverhead = 80 + 32 + 16
+// itemOverhead is the size class of an Item, and its pointers in two half-full trees.
+const itemOverhead = 80 + 32
 
 // Size returns the accounted bytes; 0 for nil.
 func (it *Item) Size() int64 {
 	if it == nil {
 		return 0
 	}
-	return int64(itemOverhead + len(it.Name) + it.Value.Size())
+	return int64(itemOverhead + keyspace.AllocSize(it.Name) + it.Value.Size())
 }
 
 // Expired reports whether the item no longer exists at a time in Unix milliseconds.
