@@ -47,6 +47,22 @@ func TestSearch_MatchesFullList(t *testing.T) {
 	}
 }
 
+func TestSearch_VisitsOnlySessionsOfFewMatchingUsers(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	for n := range 9000 { // more than one call scans
+		l.must(create(trustedLogin(n, fmt.Sprintf("user-%04d", n))))
+	}
+	f := session.Filter{UserPrefix: "user-89"}
+	list := l.m.UserPrefixLister(f.UserPrefix, false)
+	for n := 8900; n < 8990; n++ { // releases whole chunks of the users that the search has found
+		l.must(revokeKey(n))
+	}
+	if got, calls := collect(list, f, 100, nil); len(got) != 10 || calls != 1 {
+		t.Errorf("got %d sessions in %d calls, want 10 in 1", len(got), calls)
+	}
+}
+
 type listFunc = func(f session.Filter, after, last uint64, limit, budget int) ([]fsm.SessionRecord, uint64, bool)
 
 // collect goes through a list, and calls between after the first page.

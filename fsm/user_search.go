@@ -78,7 +78,7 @@ func (l *sessionListing) walkSessionsOfMatchingUsers(permanent bool) bool {
 	var seen int
 	for _, user := range l.users.slots {
 		seen++
-		if user >= links.Len { // an import has cleared the state
+		if user >= l.s.users.recs.Len { // an import has cleared the state
 			return false
 		}
 		head := *links.At(user).ringHead(permanent)
