@@ -79,6 +79,20 @@ func TestInput_OfCrowdTakesTurns(t *testing.T) {
 	}
 }
 
+func TestDisconnect_OfCrowdTakesTurn(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetYield(func() { turns.Add(1) })
+	for range 128 {
+		h.open()
+	}
+	last := h.open()
+	turns.Store(0)
+	_ = last.Close()
+	testutil.Eventually(t, "the disconnect takes a turn", func() bool { return turns.Load() == 1 })
+}
+
 // The node is so busy that no turn ends. Another application still gets a turn.
 func TestOutput_SubscribersWaitOutsideTheRunQueue(t *testing.T) {
 	t.Parallel()

@@ -21,12 +21,12 @@ func newParseSlots() *fairqueue.Semaphore {
 	return fairqueue.NewProcessorSemaphore("pipelines")
 }
 
-// noteRead takes a turn for a well-filled buffer, which may hold nothing but empty lines, and for the short reads of a
-// crowd. Larger reads go straight into a value, and need no parsing.
+// noteRead takes a turn for a well-filled buffer, which may hold nothing but empty lines, and for the short reads and
+// disconnects of a crowd. Larger reads go straight into a value, and need no parsing.
 func (c *conn) noteRead(bytes int) {
 	c.parsed = 0
 	switch {
-	case bytes == 0 || bytes > resp.BufferSize:
+	case bytes > resp.BufferSize:
 	case bytes > resp.BufferSize/2:
 		c.beginTurn()
 	case c.releaseTurn == nil && c.app != nil && c.app.connectionCount() > crowd:
