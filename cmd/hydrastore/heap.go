@@ -25,6 +25,8 @@ const (
 	// scannedGrowth is the additional growth for each byte that a collection scans. The total never exceeds that of a
 	// heap at the memory limit, for which the memory budget and the threshold of defragmentation allow.
 	scannedGrowth = 2
+	// Nor does it exceed this part of the limit, because a small node needs its free memory for connections.
+	busyLimitDivisor = 10
 )
 
 // tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
@@ -116,7 +118,8 @@ func (s heapStats) gcPercent(isBusy bool) int {
 	growth := ordinaryGrowth(s.liveBytes)
 	if isBusy {
 		additional := scannedGrowth * min(s.scannedBytes, s.liveBytes)
-		growth = min(growth+additional, ordinaryGrowth(max(s.liveBytes, s.limitBytes)))
+		most := min(ordinaryGrowth(s.limitBytes), s.limitBytes/busyLimitDivisor)
+		growth = max(growth, min(growth+additional, most))
 	}
 	return int(growth * whole / s.liveBytes)
 }

@@ -35,8 +35,8 @@ func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 		busy, ordinary                int
 	}{
 		"large node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 4096, busy: 131, ordinary: 31},
-		"small node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 512, busy: 50, ordinary: 31},
-		"full node":   {liveMiB: 128, scannedMiB: 64, limitMiB: 100, busy: 31, ordinary: 31},
+		"medium node": {liveMiB: 128, scannedMiB: 64, limitMiB: 1024, busy: 75, ordinary: 31},
+		"small node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 224, busy: 31, ordinary: 31},
 		"no pointers": {liveMiB: 128, limitMiB: 4096, busy: 31, ordinary: 31},
 	} {
 		var h heapTracker

@@ -6,6 +6,15 @@ import (
 	"time"
 )
 
+const (
+	// turnSlice is the use of a slot after which it passes through the run queue.
+	turnSlice = time.Millisecond
+	// restSlices is the length of the rest after a slice that took more than congestedPass, in such slices. A flood
+	// thus gets a third of the time while the processors are busy. Few slices of cheap requests are that long
+	// (docs/adr/0191).
+	restSlices = 2
+)
+
 // Turns paces short computations that thousands of goroutines may want to start at once. Its methods are safe for
 // concurrent use.
 //
@@ -16,12 +25,11 @@ import (
 //     time. On a busy one, further goroutines queue up meanwhile.
 //  2. A goroutine hands its slot on before it computes, so a client that stalls cannot keep it. The successor needs a
 //     processor to do the same, so its wait for one measures the computations before it.
-//  3. After a time slice of such waits, the slot passes through the run queue again. If the flow has a backlog, the
-//     slot also pauses.
+//  3. After a millisecond of such waits, the slot passes through the run queue again. If they took much longer and
+//     the flow has a backlog, the slot rests instead.
 type Turns struct {
 	slots  *Semaphore
 	minUse time.Duration // of a turn
-	pause  func()        // Pause, except in tests
 }
 
 // NewTurns returns Turns whose slots each start at most perSlice computations between two passes through the run queue.
@@ -29,13 +37,12 @@ type Turns struct {
 func NewTurns(perSlice int, work string) *Turns {
 	return &Turns{
 		slots:  NewSemaphore(max(2, runtime.GOMAXPROCS(0)), work),
-		minUse: minTimeSlice / time.Duration(perSlice),
-		pause:  Pause,
+		minUse: turnSlice / time.Duration(perSlice),
 	}
 }
 
 // Take waits for a turn of flow. yield is runtime.Gosched, except in tests. The errors are those of Semaphore.Acquire.
-// Take can pause after the wait, whatever its context.
+// Take can rest for 100 ms after the wait, whatever its context.
 func (t *Turns) Take(ctx context.Context, flow string, yield func()) error {
 	return t.TakeAsMember(ctx, flow, "", yield)
 }
@@ -46,29 +53,28 @@ func (t *Turns) TakeAsMember(ctx context.Context, flow, member string, yield fun
 	if err != nil {
 		return err
 	}
-	var slice timeSlice
+	var used time.Duration
 	if from == nil {
 		yield()
 	} else {
-		slice = t.continueSlice(from, yield)
+		used = t.continueSlice(from, yield)
 	}
-	t.slots.release(flow, slice)
+	t.slots.release(flow, used)
 	return nil
 }
 
-// continueSlice adds a turn to the slot's time slice, and returns that slice or the next one. A slice does not grow
-// after a long pause, because the computations of its turns have caused that.
-func (t *Turns) continueSlice(from *handover, yield func()) timeSlice {
-	slice := from.slice
-	slice.used += max(time.Since(from.at), t.minUse)
-	if !slice.isUsedUp() {
-		return slice
+// continueSlice adds a turn to the slot's time slice and returns its use, or 0 if the slice has ended.
+func (t *Turns) continueSlice(from *handover, yield func()) (used time.Duration) {
+	used = from.used + max(time.Since(from.at), t.minUse)
+	switch {
+	case used < turnSlice:
+		return used
+	case used > congestedPass && from.hasBacklog:
+		time.Sleep(min(restSlices*used, maxRest))
+	default:
+		yield()
 	}
-	yield()
-	if from.hasBacklog {
-		t.pause()
-	}
-	return timeSlice{}
+	return 0
 }
 
 const (

@@ -43,22 +43,26 @@ func TestTurns_BacklogPassesRunQueueOncePerSlice(t *testing.T) {
 }
 
 // Time is simulated.
-func TestTurns_SlotPausesOnlyAfterSliceOfBacklog(t *testing.T) {
+func TestTurns_SlotRestsOnlyAfterLongSliceOfBacklog(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
-		waited         time.Duration // for a processor
-		hasBacklog     bool
-		passes, pauses int
+		waited     time.Duration // for a processor
+		hasBacklog bool
+		rest       time.Duration
+		passes     int
 	}{
 		"within the slice":     {waited: ms / 2, hasBacklog: true},
-		"end of the slice":     {waited: 2 * ms, hasBacklog: true, passes: 1, pauses: 1},
+		"short slice":          {waited: 2 * ms, hasBacklog: true, passes: 1},
+		"long slice":           {waited: 10 * ms, hasBacklog: true, rest: 20 * ms},
+		"paused process":       {waited: time.Second, hasBacklog: true, rest: 100 * ms},
 		"flow without backlog": {waited: 10 * ms, passes: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			passes, pauses := fairqueue.NewTurnsWithOneSlot(16).ContinueSlice(c.waited, c.hasBacklog)
-			if passes != c.passes || pauses != c.pauses {
-				t.Errorf("%s: got %d passes and %d pauses, want %d and %d", name, passes, pauses, c.passes, c.pauses)
+			began, passes := time.Now(), 0
+			fairqueue.NewTurnsWithOneSlot(16).ContinueSlice(c.waited, c.hasBacklog, func() { passes++ })
+			if rest := time.Since(began); rest != c.rest || passes != c.passes {
+				t.Errorf("%s: got a rest of %v and %d passes, want %v and %d", name, rest, passes, c.rest, c.passes)
 			}
 		})
 	}
