@@ -15,7 +15,9 @@ func (c *Conn) ExpectClient() { c.expectsClient.Store(true) }
 func (c *Conn) SetClient(client net.Addr) error {
 	lim := c.limiter
 	key := lim.subnetKeyOf(client)
-	lim.history.countConnection(key)
+	if lim.limits.TLS {
+		lim.history.countConnection(key)
+	}
 	victim, ok := lim.readmit(c, key)
 	lim.evict(victim)
 	if !ok {

@@ -66,7 +66,7 @@ type Limiter struct {
 	received atomic.Int64 // the sum of Conn.received
 	open     atomic.Int64 // changed under mu
 
-	longTurns, shortTurns *fairqueue.Turns
+	longTurns, shortTurns *turnPools
 	forwardedSlots        *fairqueue.Semaphore // by the allocation of a proxy's client
 	signingSlots          *fairqueue.Semaphore
 	history               subnetHistory
@@ -180,7 +180,9 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	if lim.limits.BoundOutput {
 		socket.LimitUnsent(raw, maxUnsentBytes)
 	}
-	lim.history.countConnection(key)
+	if lim.limits.TLS {
+		lim.history.countConnection(key)
+	}
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
 		time.Sleep(min(admitRetryDelay, time.Until(end)))

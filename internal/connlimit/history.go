@@ -49,11 +49,11 @@ func (h *subnetHistory) groupOf(key subnetKey) string {
 	}
 }
 
-// isBusy reports whether a subnet has recently opened many connections, but presented no valid key.
-func (h *subnetHistory) isBusy(key subnetKey) bool {
+// isAuthenticated reports whether a client of the subnet has recently presented a valid key.
+func (h *subnetHistory) isAuthenticated(key subnetKey) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.authentications.Tier(key.subnet) == 0 && h.connections.Tier(key.subnet) == fairqueue.HighestTier
+	return h.authentications.Tier(key.subnet) > 0
 }
 
 // MarkAuthenticated records that the client has presented a valid key. For some minutes, the TLS handshakes and the

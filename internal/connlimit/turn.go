@@ -24,24 +24,33 @@ const (
 	crowd = 128
 )
 
-// busySubnetsFlow is shared by the subnets of subnetHistory.isBusy, so that others do not wait for a turn of each.
-const busySubnetsFlow = "busy subnets"
+// turnPools has two pools for the same kind of turn, so that a flood without a key delays no client that has one. In
+// each, the subnets have equal shares.
+type turnPools struct{ authenticated, others *fairqueue.Turns }
 
-func newTurns(perSlice int) *fairqueue.Turns { return fairqueue.NewTurns(perSlice, "connections") }
+func newTurns(perSlice int) *turnPools {
+	return &turnPools{
+		authenticated: fairqueue.NewTurns(perSlice, "connections"),
+		others:        fairqueue.NewTurns(perSlice, "connections"),
+	}
+}
+
+func (p *turnPools) forConn(c *Conn) *fairqueue.Turns {
+	if c.isProxy() || c.pinned.Load() || c.limiter.history.isAuthenticated(*c.key.Load()) {
+		return p.authenticated
+	}
+	return p.others
+}
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
-func (c *Conn) awaitTurn(turns *fairqueue.Turns) error {
+func (c *Conn) awaitTurn(turns *turnPools) error {
 	return c.awaitTurnAsMember(turns, c.currentCohort())
 }
 
-func (c *Conn) awaitTurnAsMember(turns *fairqueue.Turns, member string) error {
-	flow := *c.flow.Load()
-	if !c.isProxy() && !c.pinned.Load() && c.limiter.history.isBusy(*c.key.Load()) {
-		member = flow
-		flow = busySubnetsFlow
-	}
-	if turns.TakeAsMember(c.ctx, flow, member, c.limiter.limits.Yield) != nil || c.ctx.Err() != nil {
+func (c *Conn) awaitTurnAsMember(turns *turnPools, member string) error {
+	err := turns.forConn(c).TakeAsMember(c.ctx, *c.flow.Load(), member, c.limiter.limits.Yield)
+	if err != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil
@@ -58,7 +67,7 @@ func (k subnetKey) flow() string {
 // the earlier bytes of the same request.
 func (c *Conn) awaitTurnForInput(earlier int64, n int) error {
 	lim := c.limiter
-	var turns *fairqueue.Turns
+	var turns *turnPools
 	inHandshake := lim.limits.TLS && !c.established.Load()
 	switch {
 	case !inHandshake && earlier < maxHeaderTurnBytes && c.hasRecentLongTurn():

@@ -117,42 +117,77 @@ func TestTurns_FloodWaitsOutsideTheRunQueue(t *testing.T) {
 	})
 }
 
-func TestTurns_BusySubnetsShareOneFlow(t *testing.T) {
-	t.Parallel()
-	for _, authenticated := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			share := (runtime.GOMAXPROCS(0) + 1) / 2
-			var runnable atomic.Int64
-			busy := make(chan struct{})
-			defer close(busy)
-			p := newPort(t, connlimit.Limits{Total: 100 * share, Yield: func() {
-				runnable.Add(1)
-				<-busy
-			}})
-			connectOften := func(from string) (last *connlimit.Conn) {
-				for range 8 {
-					last = p.connect("client", from)
-				}
-				return last
-			}
-			sendLongHeader := func(c *connlimit.Conn) {
-				go func() { _ = read(c, 4096) }()
-				synctest.Wait()
-			}
-			for subnet := range 3 * share {
-				sendLongHeader(connectOften(fmt.Sprintf("2001:db8:%x::1", subnet)))
-			}
-			ofFlood := runnable.Load()
-			if authenticated {
-				connectOften("198.51.100.1").MarkAuthenticated()
-			}
-			sendLongHeader(p.connect("client", "198.51.100.2"))
-			if all := runnable.Load(); ofFlood != int64(share) || all != ofFlood+1 {
-				t.Errorf("authenticated %v: the flood has %d of %d slots, want %d of %d",
-					authenticated, ofFlood, all, share, share+1)
-			}
-		})
+// floodedPort is a port on a node where each pass through the run queue waits for the test.
+type floodedPort struct {
+	port
+	pass     chan struct{}
+	runnable atomic.Int64
+	served   atomic.Int64
+}
+
+func newFloodedPort(t *testing.T) *floodedPort {
+	p := &floodedPort{pass: make(chan struct{})}
+	p.port = newPort(t, connlimit.Limits{Total: 1 << 20, Yield: func() {
+		p.runnable.Add(1)
+		<-p.pass
+	}})
+	t.Cleanup(func() { close(p.pass) })
+	return p
+}
+
+// sendLongHeaders sends one on each of n new connections from the nth subnet. done is set when the last is parsed.
+func (p *floodedPort) sendLongHeaders(nth, n int) (done *atomic.Bool) {
+	for range n {
+		c, parsed := p.connect("client", fmt.Sprintf("2001:db8:%x::1", nth)), &atomic.Bool{}
+		go func() {
+			_ = read(c, 4096)
+			p.served.Add(1)
+			parsed.Store(true)
+		}()
+		synctest.Wait()
+		done = parsed
 	}
+	return done
+}
+
+func TestTurns_SubnetsWithoutKeyLeaveSlotsToAuthenticatedOnes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slots := max(2, runtime.GOMAXPROCS(0))
+		p := newFloodedPort(t)
+		p.connect("user", "2001:db8::2").MarkAuthenticated()
+		for subnet := range 3 * slots {
+			p.sendLongHeaders(1+subnet, 1)
+		}
+		ofFlood := p.runnable.Load()
+		p.sendLongHeaders(0, 1)
+		if all := p.runnable.Load(); ofFlood != int64(slots) || all != ofFlood+1 {
+			t.Errorf("the flood has %d of %d slots, want %d of %d", ofFlood, all, slots, slots+1)
+		}
+	})
+}
+
+// A prober connects often and has no key. The flood has subnets with few connections, and others with many.
+func TestTurns_SubnetWaitsForOneRoundOfTheOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const subnets = 200
+		p := newFloodedPort(t)
+		for i := range subnets / 2 {
+			p.sendLongHeaders(1+2*i, 7)
+			for range 10 {
+				p.connect("idle", fmt.Sprintf("2001:db8:%x::1", 2+2*i))
+			}
+			p.sendLongHeaders(2+2*i, 7)
+			p.connect("prober", "2001:db8::1")
+		}
+		for probed := p.sendLongHeaders(0, 1); !probed.Load(); synctest.Wait() {
+			p.pass <- struct{}{}
+		}
+		if got, want := int(p.served.Load()), 2*subnets+16*runtime.GOMAXPROCS(0); got > want {
+			t.Errorf("the probe has waited for %d turns, want at most %d", got, want)
+		}
+	})
 }
 
 // failingConn fails every read.
