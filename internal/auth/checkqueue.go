@@ -82,7 +82,7 @@ func userAndSubnetOf(address netip.Addr, user string) userAndSubnet {
 	return userAndSubnet{clientnet.Subnet(address), user}
 }
 
-// userAndClass separates a user's checks from known networks from the others, which any stranger can cause.
+// userAndClass separates a user's checks from known networks from the others, which any client can cause.
 type userAndClass struct {
 	user  string
 	known bool

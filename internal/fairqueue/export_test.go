@@ -17,8 +17,6 @@ func NewTurnsWithOneSlot(perSlice int) *Turns {
 }
 
 // ContinueSlice plays a goroutine that has waited for a processor since it got its slot.
-func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool) (passes, pauses int) {
-	t.pause = func() { pauses++ }
-	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, func() { passes++ })
-	return passes, pauses
+func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool, yield func()) {
+	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, yield)
 }

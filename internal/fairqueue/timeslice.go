@@ -15,15 +15,19 @@ const (
 )
 
 // timeSlice is the use of a processor between two pauses. The zero value is a new slice of minTimeSlice.
-type timeSlice struct{ used, length time.Duration }
+type timeSlice struct{ used, lastPause time.Duration }
 
-func (s *timeSlice) isUsedUp() bool { return s.used >= max(s.length, minTimeSlice) }
+func (s *timeSlice) length() time.Duration {
+	return min(max(s.lastPause/maxPauseRatio, minTimeSlice), maxTimeSlice)
+}
+
+func (s *timeSlice) isUsedUp() bool { return s.used >= s.length() }
 
 // renew calls pause, and begins the next slice.
 func (s *timeSlice) renew(pause func()) {
 	began := time.Now()
 	pause()
-	*s = timeSlice{length: min(time.Since(began)/maxPauseRatio, maxTimeSlice)}
+	*s = timeSlice{lastPause: time.Since(began)}
 }
 
 // NewCheckpoint divides a long computation into time slices. The computation calls checkpoint at least once a

@@ -9,7 +9,11 @@ import (
 const (
 	// turnSlice is the use of a slot after which it passes through the run queue.
 	turnSlice = time.Millisecond
-	// restSlices is the length of the rest after a slice that took more than congestedPass, in such slices. A flood
+	// congestedSlice is the longest slice without a rest. Hundreds of short requests fit into it.
+	congestedSlice = 5 * time.Millisecond
+	// maxRest limits a rest, because a slice is also long if the whole process was stopped.
+	maxRest = 100 * time.Millisecond
+	// restSlices is the length of the rest after a slice that took more than congestedSlice, in such slices. A flood
 	// thus gets a third of the time while the processors are busy. Few slices of cheap requests are that long
 	// (docs/adr/0191).
 	restSlices = 2
@@ -59,17 +63,17 @@ func (t *Turns) TakeAsMember(ctx context.Context, flow, member string, yield fun
 	} else {
 		used = t.continueSlice(from, yield)
 	}
-	t.slots.release(flow, used)
+	t.slots.release(flow, timeSlice{used: used})
 	return nil
 }
 
 // continueSlice adds a turn to the slot's time slice and returns its use, or 0 if the slice has ended.
 func (t *Turns) continueSlice(from *handover, yield func()) (used time.Duration) {
-	used = from.used + max(time.Since(from.at), t.minUse)
+	used = from.slice.used + max(time.Since(from.at), t.minUse)
 	switch {
 	case used < turnSlice:
 		return used
-	case used > congestedPass && from.hasBacklog:
+	case used > congestedSlice && from.hasBacklog:
 		time.Sleep(min(restSlices*used, maxRest))
 	default:
 		yield()

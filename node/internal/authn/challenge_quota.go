@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// challengeQuota keeps one user from filling the table of used challenges. It counts only correct responses, so that a
-// stranger cannot use up a user's quota; the login throttle limits wrong ones. It is safe for concurrent use.
+// challengeQuota keeps one user from filling the table of used challenges. It counts only correct responses, so that
+// others cannot use up a user's quota; the login throttle limits wrong ones. It is safe for concurrent use.
 type challengeQuota struct {
 	fsm       *fsm.Machine
 	monotonic func() time.Duration
