@@ -66,7 +66,8 @@ func setMemoryLimit(nodeMemoryBytes int64) {
 // heapStats describes the heap after the last collection.
 type heapStats struct {
 	liveBytes    uint64
-	scannedBytes uint64        // of the heap, the stacks and the global variables, including new garbage
+	objectBytes  uint64        // liveBytes, and the garbage and new objects since then
+	scannedBytes uint64        // of the heap, the stacks and the global variables, including those new objects
 	limitBytes   uint64        // Go's soft memory limit
 	gcTime       time.Duration // the CPU time of all collections so far
 }
@@ -77,6 +78,7 @@ func readHeapStats() heapStats {
 		{Name: "/gc/scan/total:bytes"},
 		{Name: "/gc/gomemlimit:bytes"},
 		{Name: "/cpu/classes/gc/total:cpu-seconds"},
+		{Name: "/memory/classes/heap/objects:bytes"},
 	}
 	metrics.Read(samples)
 	return heapStats{
@@ -84,6 +86,7 @@ func readHeapStats() heapStats {
 		scannedBytes: samples[1].Value.Uint64(),
 		limitBytes:   samples[2].Value.Uint64(),
 		gcTime:       time.Duration(samples[3].Value.Float64() * float64(time.Second)),
+		objectBytes:  samples[4].Value.Uint64(),
 	}
 }
 
@@ -117,11 +120,17 @@ func (s heapStats) gcPercent(isBusy bool) int {
 	}
 	growth := ordinaryGrowth(s.liveBytes)
 	if isBusy {
-		additional := scannedGrowth * min(s.scannedBytes, s.liveBytes)
+		additional := scannedGrowth * s.liveScannedBytes()
 		most := min(ordinaryGrowth(s.limitBytes), s.limitBytes/busyLimitDivisor)
 		growth = max(growth, min(growth+additional, most))
 	}
 	return int(growth * whole / s.liveBytes)
+}
+
+// liveScannedBytes returns a lower bound. If garbage counted, it would raise the goal as fast as it fills the heap.
+func (s heapStats) liveScannedBytes() uint64 {
+	newBytes := s.objectBytes - min(s.objectBytes, s.liveBytes)
+	return s.scannedBytes - min(s.scannedBytes, newBytes)
 }
 
 // ordinaryGrowth returns the bytes by which a heap may grow between collections.

@@ -31,18 +31,19 @@ func TestHeapTracker_ReleasesOncePerDrop(t *testing.T) {
 func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		liveMiB, scannedMiB, limitMiB uint64
-		busy, ordinary                int
+		liveMiB, garbageMiB, scannedMiB, limitMiB uint64
+		busy, ordinary                            int
 	}{
 		"large node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 4096, busy: 131, ordinary: 31},
 		"medium node": {liveMiB: 128, scannedMiB: 64, limitMiB: 1024, busy: 75, ordinary: 31},
 		"small node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 224, busy: 31, ordinary: 31},
+		"garbage":     {liveMiB: 128, garbageMiB: 40, scannedMiB: 40, limitMiB: 4096, busy: 31, ordinary: 31},
 		"no pointers": {liveMiB: 128, limitMiB: 4096, busy: 31, ordinary: 31},
 	} {
 		var h heapTracker
 		stats := heapStats{
 			liveBytes: c.liveMiB << 20, scannedBytes: c.scannedMiB << 20, limitBytes: c.limitMiB << 20,
-			gcTime: 100 * time.Millisecond,
+			objectBytes: (c.liveMiB + c.garbageMiB) << 20, gcTime: 100 * time.Millisecond,
 		}
 		for poll := range busyPolls {
 			if got, _ := h.observe(stats); got != c.busy {
