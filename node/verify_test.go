@@ -123,7 +123,7 @@ func TestDirectory_GuessesLeaveConnectionsForKnownNetworks(t *testing.T) {
 	defer close(release)
 	for i := range flood {
 		guesses.Go(func() {
-			if code, _ := c.try(0, "ann", "a guess", fmt.Sprintf("10.0.%d.1", i)); code == "" {
+			if code, _ := c.try(0, fmt.Sprint("ann", i), "a guess", fmt.Sprintf("10.0.%d.1", i)); code == "" {
 				t.Error("a guess was accepted")
 			}
 		})

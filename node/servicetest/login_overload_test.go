@@ -96,7 +96,7 @@ func TestLogin_ByChallengeLeavesRoomForOtherUsers(t *testing.T) {
 	useChallenges(t, s, contract.MaxUsedChallenges/2, s.Now().Add(2*contract.ChallengeLifetime))
 	wantLogin("mal", password("mal"), session.CodeOverloaded)
 
-	wantLogin("ada", "a stranger's guess", session.CodeUnauthenticated)
+	wantLogin("ada", "a wrong guess", session.CodeUnauthenticated)
 	for range contract.ChallengesPerUser {
 		wantLogin("ada", password("ada"), "")
 	}
