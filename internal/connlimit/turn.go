@@ -24,7 +24,7 @@ const (
 	crowd = 128
 )
 
-// turnPools has two pools for the same kind of turn, so that a flood without a key delays no client that has one. In
+// turnPools has two pools for the same kind of turn, so that a flood without a key leaves slots to the others. In
 // each, the subnets have equal shares.
 type turnPools struct{ authenticated, others *fairqueue.Turns }
 
