@@ -223,3 +223,24 @@ func TestSnapshot_RetainsNoMoreThanTheHeapHas(t *testing.T) {
 		s.Release()
 	}
 }
+
+// It is not parallel, because it counts the allocations of the process.
+func TestSnapshot_AllocatesNothingPerElement(t *testing.T) {
+	const elements = 20_000
+	a := newShop(t, fsm.Options{})
+	args := []string{"list"}
+	for i := range elements {
+		args = append(args, fmt.Sprint(i))
+	}
+	a.done(operation("rpush", args...))
+	s := a.m.Snapshot()
+	defer s.Release()
+	allocations := testing.AllocsPerRun(1, func() {
+		if _, err := s.WriteTo(io.Discard); err != nil {
+			t.Error(err)
+		}
+	})
+	if allocations > elements/20 {
+		t.Errorf("got %.0f allocations for %d elements", allocations, elements)
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"math"
-	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
@@ -22,7 +21,7 @@ type frozenDatabase struct {
 	items       iter.Seq[*kvstore.Item]
 }
 
-// freezeKeys returns the plain keys of all applications, each record in a new fsmpb.StoredKey.
+// freezeKeys returns the plain keys of all applications. One iteration uses one fsmpb.StoredKey for all records.
 func (t *Table) freezeKeys() iter.Seq[block.Record] {
 	var databases []frozenDatabase
 	for _, a := range t.sortedByName() {
@@ -33,9 +32,10 @@ func (t *Table) freezeKeys() iter.Seq[block.Record] {
 		}
 	}
 	return func(yield func(block.Record) bool) {
+		var record keyRecord
 		for _, d := range databases {
 			for it := range d.items {
-				if !d.yieldRecords(it, yield) {
+				if !d.yieldRecords(it, &record, yield) {
 					return
 				}
 			}
@@ -43,37 +43,50 @@ func (t *Table) freezeKeys() iter.Seq[block.Record] {
 	}
 }
 
+// keyRecord is a message with the buffer for its name and elements. Without reuse, a collection of short elements would
+// leave several times its size in garbage.
+type keyRecord struct {
+	message fsmpb.StoredKey
+	buffer  []byte
+}
+
+// store returns a copy of s that is valid until the next record begins.
+func (r *keyRecord) store(s string) []byte {
+	start := len(r.buffer)
+	r.buffer = append(r.buffer, s...)
+	return r.buffer[start:]
+}
+
 // yieldRecords splits a key into records of about block.KeyRecordBytes. It never splits a pair of elements.
-func (d frozenDatabase) yieldRecords(it *kvstore.Item, yield func(block.Record) bool) bool {
-	var r *fsmpb.StoredKey
+func (d frozenDatabase) yieldRecords(it *kvstore.Item, r *keyRecord, yield func(block.Record) bool) bool {
 	var offset, bytes int
 	for element := range it.Value.Elements() {
-		if r == nil {
-			r = d.newRecord(it, offset)
-			bytes = 0
+		if bytes == 0 {
+			d.beginRecord(r, it, offset)
 		}
-		r.Elements = append(r.Elements, []byte(element))
+		r.message.Elements = append(r.message.Elements, r.store(element))
 		offset++
 		bytes += len(element) + keyspace.ElementBytes
 		if bytes >= block.KeyRecordBytes && offset%2 == 0 {
-			if !yield(r) {
+			if !yield(&r.message) {
 				return false
 			}
-			r = nil
+			bytes = 0
 		}
 	}
-	return r == nil || yield(r)
+	return bytes == 0 || yield(&r.message)
 }
 
-func (d frozenDatabase) newRecord(it *kvstore.Item, offset int) *fsmpb.StoredKey {
-	r := &fsmpb.StoredKey{
-		Application: d.application, Db: uint32(d.db), Name: []byte(it.Name), ExpireAt: it.ExpireAt,
-		Type: uint32(it.Value.Type()), Offset: uint64(offset),
-	}
+func (d frozenDatabase) beginRecord(r *keyRecord, it *kvstore.Item, offset int) {
+	name := it.Name
 	if omitsKeyNames(d.db) {
-		r.Name = slices.Clone(it.Hash[:])
+		name = string(it.Hash[:])
 	}
-	return r
+	r.buffer = r.buffer[:0]
+	r.message = fsmpb.StoredKey{
+		Application: d.application, Db: uint32(d.db), Name: r.store(name), ExpireAt: it.ExpireAt,
+		Type: uint32(it.Value.Type()), Offset: uint64(offset), Elements: r.message.Elements[:0],
+	}
 }
 
 // omitsKeyNames reports whether the keys of a database have only a hash.
