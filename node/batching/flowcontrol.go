@@ -45,6 +45,21 @@ func NewFlowControl(requestTimeout time.Duration, hold func(group string) (relea
 func (f *FlowControl) Charge(
 	ctx context.Context, group string, work time.Duration, awaitReplicas func(context.Context),
 ) {
+	window := f.addToWindow(group, work)
+	if window.work >= flowWindowWork {
+		f.endWindow(ctx, group, awaitReplicas)
+	}
+}
+
+// ChargeAndHold is Charge for a command that ends its group's window, full or not.
+func (f *FlowControl) ChargeAndHold(
+	ctx context.Context, group string, work time.Duration, awaitReplicas func(context.Context),
+) {
+	f.addToWindow(group, work)
+	f.endWindow(ctx, group, awaitReplicas)
+}
+
+func (f *FlowControl) addToWindow(group string, work time.Duration) flowWindow {
 	now := time.Now()
 	window, open := f.windows[group]
 	holdEndedEarly := now.Before(window.opened) // then the replicas have applied the work that was carried over
@@ -52,10 +67,12 @@ func (f *FlowControl) Charge(
 		window = flowWindow{opened: now}
 	}
 	window.work += work
-	if window.work < flowWindowWork {
-		f.windows[group] = window
-		return
-	}
+	f.windows[group] = window
+	return window
+}
+
+func (f *FlowControl) endWindow(ctx context.Context, group string, awaitReplicas func(context.Context)) {
+	now, window := time.Now(), f.windows[group]
 	delete(f.windows, group)
 	remaining := window.work*MaxFlowSlowdown - now.Sub(window.opened)
 	if remaining <= 0 {

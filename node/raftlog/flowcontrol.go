@@ -29,7 +29,11 @@ func newFlowController(
 // chargeEntry counts the batches of a proposed entry. It does not block.
 func (f *flowController) chargeEntry(ctx context.Context, items []*batchSubmission) {
 	for _, item := range items {
-		f.Charge(ctx, item.group, item.load.Work, func(ctx context.Context) {
+		charge := f.Charge
+		if item.load.Work > batching.MaxEntryWork { // the reads at a follower then wait for one such command at most
+			charge = f.ChargeAndHold
+		}
+		charge(ctx, item.group, item.load.Work, func(ctx context.Context) {
 			select {
 			case <-item.done:
 				f.awaitFollowers(ctx, item.index)

@@ -107,3 +107,18 @@ func TestFlowControl_StuckFollowerHoldsOnlyHeavyGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestFlowControl_FollowerLagsByOneLongCommand(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const work, slowdown = 16 * time.Millisecond, 5
+		l := newSimulatedLeader(slowdown)
+		defer l.flow.Wait()
+		for range 20 {
+			l.write(t.Context(), "heavy", work)
+		}
+		if l.maxLag != slowdown*work {
+			t.Errorf("got a lag of %v, want %v", l.maxLag, slowdown*work)
+		}
+	})
+}
