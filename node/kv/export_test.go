@@ -75,3 +75,19 @@ func RejectAtAdmission(k contract.Keyspace) {
 	s := k.(*connKeyspace).service
 	s.log = overloadedLog{s.log}
 }
+
+// laggingLog fails every wait for an entry, as if the request had timed out.
+type laggingLog struct{ core.Log }
+
+func (laggingLog) WaitApplied(context.Context, uint64) error { return context.DeadlineExceeded }
+
+// FailWaitsForReservations makes a write at k's node fail instead of waiting for the turn of its ticket.
+func FailWaitsForReservations(k contract.Keyspace) {
+	s := k.(*connKeyspace).service
+	s.log = laggingLog{s.log}
+}
+
+// NewConnection returns the keyspace of another connection of k's application.
+func NewConnection(k contract.Keyspace) contract.Keyspace {
+	return &connKeyspace{authenticatedApp: k.(*connKeyspace).authenticatedApp}
+}

@@ -223,6 +223,7 @@ func (k *authenticatedApp) submitTransactions(
 		return k.submitTransactions(ctx, plannedCommand{batch[:1], c.work}, ticket)
 	}
 	if err != nil {
+		k.abandonReservation(ticket)
 		return failedOutcomes(err, len(batch)), 0
 	}
 	for _, out := range result.GetOutcomes() {
@@ -231,6 +232,7 @@ func (k *authenticatedApp) submitTransactions(
 	next = result.GetTicket()
 	for waiting := next != 0; waiting; index++ {
 		if s.log.WaitApplied(ctx, index) != nil {
+			k.abandonReservation(next)
 			return append(outcomes, failedOutcomes(errTooManyScripts(), 1)...), 0
 		}
 		index = s.log.AppliedIndex()

@@ -14,11 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// execSlowly runs a transaction whose commit outlasts nodetest's request timeout of a minute. The keys list, set, zset
-// and string hold "job". The commands are separated by semicolons.
-func execSlowly(
-	ctx context.Context, t *testing.T, commitTime time.Duration, commands string,
-) contract.TransactionResult {
+func newServerWithApplication(t *testing.T) (*nodetest.Server, contract.Keyspace) {
 	t.Helper()
 	s := nodetest.New(t, nodetest.Options{})
 	created, err := s.CreateApplication(t.Context(), operator, session.Application{Name: "shop"})
@@ -29,20 +25,33 @@ func execSlowly(
 	if err != nil {
 		t.Fatal(err)
 	}
-	exec := func(ctx context.Context, commands string) contract.TransactionResult {
-		var tx contract.Transaction
-		for command := range strings.SplitSeq(commands, ";") {
-			words := strings.Fields(command)
-			tx.Commands = append(tx.Commands, contract.Command{Name: words[0], Args: words[1:]})
-		}
-		return k.Exec(ctx, []contract.Transaction{tx})[0]
+	return s, k
+}
+
+// execCommands runs a transaction whose commands are separated by semicolons.
+func execCommands(ctx context.Context, k contract.Keyspace, commands string) contract.TransactionResult {
+	var tx contract.Transaction
+	for command := range strings.SplitSeq(commands, ";") {
+		words := strings.Fields(command)
+		tx.Commands = append(tx.Commands, contract.Command{Name: words[0], Args: words[1:]})
 	}
-	if err := exec(t.Context(), "rpush list job; sadd set job; zadd zset 1 job; set string job").Err; err != nil {
+	return k.Exec(ctx, []contract.Transaction{tx})[0]
+}
+
+// execSlowly runs a transaction whose commit outlasts nodetest's request timeout of a minute. The keys list, set, zset
+// and string hold "job".
+func execSlowly(
+	ctx context.Context, t *testing.T, commitTime time.Duration, commands string,
+) contract.TransactionResult {
+	t.Helper()
+	s, k := newServerWithApplication(t)
+	const fill = "rpush list job; sadd set job; zadd zset 1 job; set string job"
+	if err := execCommands(t.Context(), k, fill).Err; err != nil {
 		t.Fatal(err)
 	}
 	s.Log.SetCommitTime(commitTime)
 	defer time.Sleep(2 * commitTime) // in the bubble's time: lets the commit finish
-	return exec(ctx, commands)
+	return execCommands(ctx, k, commands)
 }
 
 func TestOnlyCopy_IsDeliveredAfterTheDeadline(t *testing.T) {

@@ -132,6 +132,7 @@ func (k *authenticatedApp) drainScriptQueue(name scriptQueueName) {
 		retriesUnderTicket := ticket != 0 && !lastFailed
 		all.returnCalls(name, retriesUnderTicket)
 	}
+	k.abandonReservation(ticket)
 }
 
 // finish records the outcome of a job, which must be the first pending one of its call.
