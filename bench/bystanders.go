@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,13 +101,19 @@ func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
 // viewFor plays the last page of a site's framework, which is the one that does the most.
 func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failures []error) {
 	conns := make([]viewConn, max(1, int(bystanderPoolTime.Seconds()*float64(s.rate))))
+	dialErrs := make([]error, len(conns))
+	var dials sync.WaitGroup // one after the other, slow connections would postpone views until the pressure has ended
 	for i := range conns {
-		conn, err := s.dial(ctx, page{}, i)
-		if err != nil {
-			return 0, []error{fmt.Errorf("connect: %w", err)}
+		dials.Go(func() { conns[i], dialErrs[i] = s.dial(ctx, page{}, i) })
+	}
+	dials.Wait()
+	for i, conn := range conns {
+		if dialErrs[i] == nil {
+			defer conn.Close()
 		}
-		defer conn.Close()
-		conns[i] = conn
+	}
+	if err := cmp.Or(dialErrs...); err != nil {
+		return 0, []error{fmt.Errorf("connect: %w", err)}
 	}
 	users := make([]int, int(d.Seconds()*float64(s.rate)))
 	for i := range users {

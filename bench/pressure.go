@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -117,6 +118,7 @@ func (o pressureOptions) withBystanders(
 		return err
 	}
 	defer b.stop()
+	syscall.Sync() // or the writeback of builds and earlier cases would stall the commits of this one
 	return f(p, b)
 }
 
