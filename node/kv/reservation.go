@@ -6,7 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// abandonReservation releases the keys of a transaction that will not be retried. Otherwise all their writers would wait
+// abandonReservation releases the keys of a transaction that will not be retried. Otherwise their writers would wait
 // until the reservation expires, as they still do if the release fails. It does not block, and ignores ticket 0.
 func (k *authenticatedApp) abandonReservation(ticket uint64) {
 	if ticket == 0 {
