@@ -102,7 +102,7 @@ func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
 func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failures []error) {
 	conns := make([]viewConn, max(1, int(bystanderPoolTime.Seconds()*float64(s.rate))))
 	dialErrs := make([]error, len(conns))
-	var dials sync.WaitGroup // one after the other, slow connections would postpone views until the pressure has ended
+	var dials sync.WaitGroup // slow sequential dials would postpone views until the pressure has ended
 	for i := range conns {
 		dials.Go(func() { conns[i], dialErrs[i] = s.dial(ctx, page{}, i) })
 	}

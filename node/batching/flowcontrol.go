@@ -10,7 +10,7 @@ const (
 	// flowWindowWork is the declared work after which a group of flows waits until the replicas have applied it.
 	flowWindowWork = 50 * time.Millisecond
 	// MaxFlowSlowdown limits how far the replicas slow a group down: a window lasts at most this many times its work.
-	// So a group whose window takes a second or more to fill never waits, whatever happens to a replica.
+	// So Charge never holds a group whose window takes a second or more to fill, whatever happens to a replica.
 	MaxFlowSlowdown = 20
 	// flowHoldsPerRequest is how many of the longest holds fit into the request timeout. With Raft, a held batch is
 	// already sent, and each node can have one waiting.
