@@ -72,21 +72,16 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 	if q.maxLen > 0 {
 		n = clampCount(q.maxLen, n)
 	}
-	const elementsPerCharge = 128
-	done := 0
-	for leaf := range l.items.leaves(q.from) {
-		for i := range leaf {
-			if done == n {
-				return indexes, nil
-			}
-			if done%elementsPerCharge == 0 { // not by leaf, because their sizes differ between replicas
-				work := Work(min(elementsPerCharge, n-done)) * (listSearchCost + compareCost(len(q.element)))
-				if err := tx.Charge(work); err != nil {
-					return nil, err
-				}
-			}
-			done++
-			if leaf[q.from.index(i, len(leaf))] != q.element {
+	const elementsPerStep = 128
+	elements := make([]string, 0, elementsPerStep)
+	for done := 0; done < n; done += elementsPerStep {
+		part := indexSpan{done, min(done+elementsPerStep, n)}.relativeToHead(q.from, l.Len())
+		if err := tx.Charge(Work(part.len()) * (listSearchCost + compareCost(len(q.element)))); err != nil {
+			return nil, err
+		}
+		elements = l.items.appendSpan(elements[:0], part)
+		for step, element := range reverseIfTail(q.from, elements) {
+			if element != q.element {
 				continue
 			}
 			q.skip--
@@ -96,7 +91,7 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 			if err := chargeElements(tx, 1, readCost); err != nil {
 				return nil, err
 			}
-			indexes = append(indexes, q.from.index(done-1, l.Len()))
+			indexes = append(indexes, indexSpan{done + step, done + step + 1}.relativeToHead(q.from, l.Len()).start)
 			if int64(len(indexes)) == q.count {
 				return indexes, nil
 			}

@@ -20,14 +20,6 @@ func (s headOrTail) pick(ifHead, ifTail string) string {
 	return ifHead
 }
 
-// index returns the index of the item that lies distance items away from this end of a sequence of the given length.
-func (s headOrTail) index(distance, length int) int {
-	if s == tail {
-		return length - 1 - distance
-	}
-	return distance
-}
-
 // relativeToHead converts an index range counted from the given end of a sequence of n elements into one counted from
 // the head.
 func (s indexSpan) relativeToHead(end headOrTail, n int) indexSpan {

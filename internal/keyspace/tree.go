@@ -133,19 +133,12 @@ func (t *tree[T]) appendSpan(items []T, s indexSpan) []T {
 	return items
 }
 
-// leaves iterates over the items of each leaf, beginning with the leaf at one end. The caller must not modify them.
-func (t *tree[T]) leaves(from headOrTail) iter.Seq[[]T] {
-	return func(yield func([]T) bool) { t.walkLeaves(from, yield) }
-}
-
-func (t *tree[T]) walkLeaves(from headOrTail, yield func([]T) bool) bool {
-	if t == nil {
-		return true
+// walkLeaves calls visit with the items of each leaf, which it must not modify.
+func (t *tree[T]) walkLeaves(visit func([]T)) {
+	for _, child := range t.children {
+		child.walkLeaves(visit)
 	}
-	for i := range t.children {
-		if !t.children[from.index(i, len(t.children))].walkLeaves(from, yield) {
-			return false
-		}
+	if len(t.items) > 0 {
+		visit(t.items)
 	}
-	return len(t.items) == 0 || yield(t.items)
 }

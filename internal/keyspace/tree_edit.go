@@ -90,7 +90,7 @@ func (t *tree[T]) editedItems(offset int, edits []edit[T]) []T {
 func (t *tree[T]) filter(keep func(*T) bool) *tree[T] {
 	var leaves []*tree[T]
 	kept := make([]T, 0, maxWidth)
-	for items := range t.leaves(head) {
+	t.walkLeaves(func(items []T) {
 		for i := range items {
 			if !keep(&items[i]) {
 				continue
@@ -101,7 +101,7 @@ func (t *tree[T]) filter(keep func(*T) bool) *tree[T] {
 				kept = make([]T, 0, maxWidth)
 			}
 		}
-	}
+	})
 	return newRoot(appendLeaves(leaves, slices.Clone(kept)))
 }
 
