@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,6 +41,7 @@ func sameThroughAll(t *testing.T, seed uint64) bool {
 	clock, h := &manualClock{}, newHistory(seed)
 	logs, limit := startLogs(t, clock), 0
 	for step := range testutil.Count(100, 300) {
+		removeEndedSessions(t, logs)
 		clock.passed.Add(max(0, h.advance()))
 		alignLogs(t, logs)
 		c := h.command()
@@ -50,7 +52,7 @@ func sameThroughAll(t *testing.T, seed uint64) bool {
 			login.NodeOnly = false // likewise
 		}
 		want, index := logs[0].submit(t, c)
-		state := snapshotOf(t, logs[0].machine)
+		state := logs[0].snapshotAt(t, index)
 		for _, l := range logs[1:] {
 			got, at := l.submit(t, c)
 			if at != index {
@@ -59,7 +61,7 @@ func sameThroughAll(t *testing.T, seed uint64) bool {
 			if !proto.Equal(got, want) {
 				t.Fatalf("seed %d, step %d: %v\n%s returns %v\n%s returns %v", seed, step, c, l.name, got, logs[0].name, want)
 			}
-			if !bytes.Equal(snapshotOf(t, l.machine), state) {
+			if !bytes.Equal(l.snapshotAt(t, index), state) {
 				t.Fatalf("seed %d, step %d: after %v the states of %s and %s differ", seed, step, c, l.name, logs[0].name)
 			}
 		}
@@ -90,6 +92,30 @@ type replica struct {
 		Start(context.Context) error
 		Close(context.Context) error
 	}
+	snapshots sync.Map // log index to []byte
+}
+
+// recordSnapshots returns the Applied hook. The test's goroutine cannot take snapshots, because a tick can follow its
+// command at any time.
+func (f *replica) recordSnapshots(t *testing.T) func(*fsm.ApplyResult) {
+	return func(applied *fsm.ApplyResult) {
+		s := f.machine.Snapshot()
+		defer s.Release()
+		var out bytes.Buffer
+		if _, err := s.WriteTo(&out); err != nil {
+			t.Errorf("%s: %v", f.name, err)
+		}
+		f.snapshots.Store(applied.Index, out.Bytes())
+	}
+}
+
+func (f *replica) snapshotAt(t *testing.T, index uint64) []byte {
+	t.Helper()
+	snapshot, found := f.snapshots.Load(index)
+	if !found {
+		t.Fatalf("%s has not applied entry %d", f.name, index)
+	}
+	return snapshot.([]byte)
 }
 
 func (f *replica) submit(t *testing.T, c *fsmpb.Command) (*fsmpb.Result, uint64) {
@@ -99,6 +125,19 @@ func (f *replica) submit(t *testing.T, c *fsmpb.Command) (*fsmpb.Result, uint64)
 		t.Fatalf("%s: %v", f.name, err)
 	}
 	return r, index
+}
+
+// removeEndedSessions must precede an advance of the clock. A tick could otherwise remove revoked sessions from one log
+// at an earlier time than from the others, and the state records that time.
+func removeEndedSessions(t *testing.T, logs []*replica) {
+	t.Helper()
+	hasRemovalDue := func(l *replica) bool {
+		deadline, exists := l.machine.NextDeadlineMS()
+		return exists && deadline <= l.machine.ClockMS()
+	}
+	for slices.ContainsFunc(logs, hasRemovalDue) {
+		alignLogs(t, logs)
+	}
 }
 
 // alignLogs advances the clock of all machines, and pads the logs that have fewer entries.
@@ -146,7 +185,7 @@ func overStore(t *testing.T, name string, store storelog.Store, clock *manualClo
 	c.Poll = time.Hour // so it writes only what the test sends
 	c.Fatal = func(err error) { t.Errorf("%s: %v", name, err) }
 	f.log = storelog.New(c, f.machine, storelog.Hooks{
-		Applied: func(*fsm.ApplyResult) {}, Restored: func() {}, Snapshot: func(uint64) {}, Seed: func(context.Context) {},
+		Applied: f.recordSnapshots(t), Restored: func() {}, Snapshot: func(uint64) {}, Seed: func(context.Context) {},
 	})
 	return f
 }
@@ -166,10 +205,7 @@ func overRaft(t *testing.T, clock *manualClock) *replica {
 	})
 	f.log = log
 	err := log.Open(f.machine, raftlog.Hooks{
-		Applied: func(
-			*fsm.ApplyResult,
-		) {
-		}, Restored: func() {}, Established: func(bool) {}, Leading: func(context.Context) {},
+		Applied: f.recordSnapshots(t), Restored: func() {}, Established: func(bool) {}, Leading: func(context.Context) {},
 		Snapshot: func(uint64) {},
 	})
 	if err != nil {
