@@ -97,6 +97,7 @@ func (rt *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	call := contract.Call{
 		Audience: session.Audience(route.name),
 		Address:  rt.addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
+		Subnets: rt.server.authenticated,
 	}
 	if route.perSite {
 		call.Audience = session.SiteAudience(httpx.SiteHost(r))

@@ -38,7 +38,7 @@ type router struct {
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 
 	rejections fairqueue.RejectionPacer // of direct clients without a key
-	turns      *subnetTurns
+	turns      *requestTurns
 	shedLog    loglimit.Limiter
 }
 
@@ -46,13 +46,12 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	c, forOperatorSocket := &s.config, kind == operatorSocket
 	h := &router{
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
-		turns: newSubnetTurns(),
+		turns: newRequestTurns(s.authenticated),
 	}
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{
 		Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage,
-		ForbiddenPage: c.ForbiddenPage, AllowsSite: c.AllowsSite, SiteKeys: c.SiteKeys,
-		OnAuthenticated: h.markAuthenticated,
+		ForbiddenPage: c.ForbiddenPage, AllowsSite: c.AllowsSite, SiteKeys: c.SiteKeys, Subnets: s.authenticated,
 	}
 	h.rest = &rest.Handler{
 		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
@@ -62,7 +61,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
 		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve,
 		Document: document, DocumentSlots: fairqueue.NewSemaphore(2, "downloads"),
-		EventSlots: s.eventSlots, OnAuthenticated: h.markAuthenticated,
+		EventSlots: s.eventSlots, Subnets: s.authenticated,
 	}
 	if !c.AdminListener || kind != publicListener {
 		h.rest.Metrics = s.metrics.scrape

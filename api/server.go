@@ -28,20 +28,21 @@ import (
 // Server serves HTTP for one node: the public handler on any number of listeners, and the operator handler on the
 // node's Unix socket. Its methods are safe for concurrent use.
 type Server struct {
-	config       Config
-	service      rest.Service
-	tls          *tls.Config // may be nil
-	addresses    httpx.AddressResolver
-	cookies      httpx.SessionCookieManager
-	requestIDs   *requestIDGenerator
-	metrics      *metrics
-	draining     atomic.Bool
-	stopping     context.Context    // canceled when the listeners close
-	connections  *connlimit.Limiter // of the public listeners
-	proxyWarning untrustedProxyWarning
-	handshakes   handshake.Monitor
-	eventSlots   *fairqueue.Semaphore // of all listeners
-	yield        func()               // runtime.Gosched
+	config        Config
+	service       rest.Service
+	tls           *tls.Config // may be nil
+	addresses     httpx.AddressResolver
+	cookies       httpx.SessionCookieManager
+	requestIDs    *requestIDGenerator
+	metrics       *metrics
+	draining      atomic.Bool
+	stopping      context.Context                 // canceled when the listeners close
+	connections   *connlimit.Limiter              // of the public listeners
+	authenticated *fairqueue.AuthenticatedSubnets // of all listeners
+	proxyWarning  untrustedProxyWarning
+	handshakes    handshake.Monitor
+	eventSlots    *fairqueue.Semaphore // of all listeners
+	yield         func()               // nil, except in tests
 
 	public, operator             http.Handler
 	publicServer, operatorServer *http.Server
@@ -60,8 +61,9 @@ func New(config Config, service rest.Service) (*Server, error) {
 	}
 	s := &Server{
 		config: config.withDefaults(), service: service,
-		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies, yield: runtime.Gosched,
-		eventSlots: fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams"),
+		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies,
+		eventSlots:    fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams"),
+		authenticated: fairqueue.NewAuthenticatedSubnets(),
 	}
 	s.proxyWarning.started = time.Now()
 	var err error
@@ -74,7 +76,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrustedProxy,
 		StalledWrite: stalledWrite, SlowRequest: slowRequest, IdleBytes: idleBytes, TLS: s.tls != nil, PaceInput: true,
-		BoundOutput: true,
+		BoundOutput: true, Authenticated: s.authenticated,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -132,7 +134,7 @@ func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer,
 func (s *Server) ServeAdmin(l net.Listener) error {
 	limiter := connlimit.New(connlimit.Limits{
 		Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes, TLS: s.tls != nil, PaceInput: true,
-		BoundOutput: true,
+		BoundOutput: true, Authenticated: s.authenticated,
 	})
 	return s.serveTCP(s.adminServer, limiter, l)
 }

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"sync"
 
-	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -17,51 +16,52 @@ import (
 // takes a turn whenever it becomes runnable: once it is complete, and after each read index. Routes need no code for
 // that.
 
-// requestsPerSlice suits requests of up to a millisecond; see fairqueue.NewTurns.
+// requestsPerSlice suits requests of up to a millisecond; see fairqueue.TurnsConfig.
 const requestsPerSlice = 16
 
-// busySubnetsFlow is the flow of all subnets that have recently sent many requests, but no valid key. A flood from
-// hundreds of subnets thus gets one share, and other clients do not wait for a turn of each.
-const busySubnetsFlow = "busy subnets"
+// The subnets without a recent valid key have two flows, within which allocations and their subnets take turns. A flood
+// from hundreds of subnets thus gets one share, and a new client does not wait for a turn of each.
+const (
+	busySubnetsFlow  = "busy subnets" // that have recently sent many requests
+	quietSubnetsFlow = "quiet subnets"
+)
 
-// subnetTurns shares a listener's turns between subnets. Its methods are safe for concurrent use.
-type subnetTurns struct {
-	slots *fairqueue.Turns
+// requestTurns shares a listener's turns between principals and subnets. Its methods are safe for concurrent use.
+type requestTurns struct {
+	subnets *fairqueue.AuthenticatedSubnets
+	// Each pool has its own slots, so that the rests of one delay no other.
+	authenticated, unauthenticated *fairqueue.Turns
 
-	mu                        sync.Mutex
-	requests, authentications fairqueue.RecentAttempts
+	mu       sync.Mutex
+	requests fairqueue.RecentAttempts // of the unauthenticated subnets
 }
 
-func newSubnetTurns() *subnetTurns {
-	return &subnetTurns{slots: fairqueue.NewTurns(requestsPerSlice, "requests from this subnet")}
+func newRequestTurns(subnets *fairqueue.AuthenticatedSubnets) *requestTurns {
+	c := fairqueue.TurnsConfig{Work: "requests from this subnet", PerSlice: requestsPerSlice}
+	return &requestTurns{subnets: subnets, authenticated: fairqueue.NewTurns(c), unauthenticated: fairqueue.NewTurns(c)}
 }
 
-// countRequest returns the flow of a new request from subnet.
-func (t *subnetTurns) countRequest(subnet netip.Addr) (flow string) {
+// begin returns the function with which a new request from subnet takes its turns.
+func (t *requestTurns) begin(subnet netip.Addr, yield func()) (take func(context.Context) error) {
+	pool := t.authenticated
+	path, isAuthenticated := t.subnets.Path(subnet)
+	if !isAuthenticated {
+		pool = t.unauthenticated
+		path = t.countUnauthenticated(subnet)
+	}
+	return func(ctx context.Context) error { return pool.TakeAt(ctx, path, yield) }
+}
+
+// countUnauthenticated returns the path of a new request from an unauthenticated subnet.
+func (t *requestTurns) countUnauthenticated(subnet netip.Addr) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.requests.Add(subnet)
-	switch {
-	case t.authentications.Tier(subnet) > 0:
-		return subnet.String()
-	case t.requests.Tier(subnet) == fairqueue.HighestTier:
-		return busySubnetsFlow
-	case t.requests.IsAllocationBusy(subnet): // its flood can send each request from a fresh subnet
-		return "allocation " + clientnet.Allocation(subnet).String()
+	flow := quietSubnetsFlow
+	if t.requests.Tier(subnet) == fairqueue.HighestTier {
+		flow = busySubnetsFlow
 	}
-	return subnet.String()
-}
-
-func (t *subnetTurns) countAuthentication(subnet netip.Addr) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.authentications.Add(subnet)
-}
-
-// markAuthenticated records that a request had a valid key or password, for its subnet's turns and TLS handshakes.
-func (rt *router) markAuthenticated(r *http.Request) {
-	rt.turns.countAuthentication(rt.subnetOf(r))
-	httpx.MarkAuthenticated(r)
+	return []string{flow, clientnet.Allocation(subnet).String(), subnet.String()}
 }
 
 // subnetOf returns the subnet of a request's client. Behind a trusted proxy, that is not the connection's.
@@ -72,12 +72,12 @@ func (rt *router) subnetOf(r *http.Request) netip.Addr {
 // withTurns returns ctx with the turns of the request's subnet.
 func (rt *router) withTurns(ctx context.Context, r *http.Request) context.Context {
 	subnet := rt.subnetOf(r)
-	flow, member := rt.turns.countRequest(subnet), subnet.String()
+	take := rt.turns.begin(subnet, rt.server.yield)
 	return contract.WithTurns(ctx, func(ctx context.Context) error {
-		err := rt.turns.slots.TakeAsMember(ctx, flow, member, rt.server.yield)
+		err := take(ctx)
 		if err != nil && ctx.Err() == nil { // the client is still waiting
 			rt.shedLog.Log(rt.server.config.Logger, slog.LevelWarn, "shed",
-				"overloaded: rejecting the requests of a subnet that exceeds its share", "subnet", member)
+				"overloaded: rejecting the requests of a subnet that exceeds its share", "subnet", subnet.String())
 		}
 		return err
 	})

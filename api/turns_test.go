@@ -20,6 +20,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // newProxiedFixture returns a fixture whose requests come through a trusted proxy.
@@ -93,30 +94,32 @@ func TestTurns_ProxiedRequestWithLongHeaderTakesClientTurn(t *testing.T) {
 func TestTurns_FreshSubnetsOfOneAllocationGetOneShare(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const busySubnets = 64
+		const perSlice = 16
 		h := newProxiedFixture(t, func(*api.Config) {})
 		page := request{method: "GET", target: "/v1/sessions"}
-		share := (runtime.GOMAXPROCS(0) + 1) / 2
-		flood := func(i int) request { return page.from(fmt.Sprintf("2001:db8:%x::1", i)) }
-		for i := range busySubnets {
-			h.do(flood(i))
-		}
-		var runnable atomic.Int64
-		idle := make(chan struct{})
-		h.server.SetYield(func() {
-			runnable.Add(1)
-			<-idle
-		})
-		var clients sync.WaitGroup
-		for i := range 3 * share {
-			clients.Go(func() { h.do(flood(busySubnets + i)) })
+		limit := 2 * perSlice * runtime.GOMAXPROCS(0)
+		pass := make(chan struct{})
+		defer close(pass)
+		h.server.SetYield(func() { <-pass })
+		var served atomic.Int64
+		for i := range 3 * limit {
+			go func() {
+				h.do(page.from(fmt.Sprintf("2001:db8:%x::1", i)))
+				served.Add(1)
+			}()
 		}
 		synctest.Wait()
-		if got := int(runnable.Load()); got != share {
-			t.Errorf("%d requests of the flood are runnable, want %d", got, share)
+		var isServed atomic.Bool
+		go func() {
+			h.do(page.from("172.16.0.1"))
+			isServed.Store(true)
+		}()
+		for synctest.Wait(); !isServed.Load(); synctest.Wait() {
+			pass <- struct{}{}
 		}
-		close(idle)
-		clients.Wait()
+		if got := int(served.Load()); got > limit {
+			t.Errorf("a new client has waited for %d requests of the flood, want at most %d", got, limit)
+		}
 	})
 }
 
@@ -157,6 +160,102 @@ func TestTurns_FloodFromManySubnetsGetsOneShare(t *testing.T) {
 			close(idle)
 			clients.Wait()
 		})
+	}
+}
+
+// runnableOf returns how many of n requests get a slot on a node that is so busy that no turn ends.
+func (h *fixture) runnableOf(n int, nth func(int) request) int {
+	var runnable atomic.Int64
+	idle := make(chan struct{})
+	h.server.SetYield(func() {
+		runnable.Add(1)
+		<-idle
+	})
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer close(idle)
+	for i := range n {
+		clients.Go(func() { h.do(nth(i)) })
+	}
+	synctest.Wait()
+	return int(runnable.Load())
+}
+
+func TestTurns_SubnetsOfOneCallerGetOneShare(t *testing.T) {
+	t.Parallel()
+	for name, authenticate := range map[string]func(t *testing.T, h *fixture, i int) request{
+		"user": func(_ *testing.T, h *fixture, _ int) request {
+			return request{method: "GET", target: "/v1/session", key: h.user}
+		},
+		"service": func(_ *testing.T, h *fixture, i int) request {
+			return request{method: "POST", target: "/v1/sessions", key: h.trusted, body: fmt.Sprintf(`{"user":"u%d"}`, i)}
+		},
+		"a service's users": func(t *testing.T, h *fixture, i int) request {
+			key := h.trustedLogin(t, h.trusted, session.Login{User: fmt.Sprint("u", i)})
+			return request{method: "GET", target: "/v1/session", key: key}
+		},
+		"no key": func(*testing.T, *fixture, int) request { return request{method: "GET", target: "/livez"} },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newProxiedFixture(t, func(*api.Config) {})
+			share := (runtime.GOMAXPROCS(0) + 1) / 2
+			address := func(i int) string { return fmt.Sprintf("2001:%x::1", 1+i) }
+			for i := range 3 * share {
+				if status := h.do(authenticate(t, h, i).from(address(i))).StatusCode; status >= http.StatusBadRequest {
+					t.Fatalf("%s: got status %d", name, status)
+				}
+			}
+			page := request{method: "GET", target: "/v1/sessions"}
+			if got := h.runnableOf(3*share, func(i int) request { return page.from(address(i)) }); got != share {
+				t.Errorf("%s: %d requests are runnable, want %d", name, got, share)
+			}
+		})
+	}
+}
+
+func (h *fixture) trustedLogin(t *testing.T, caller session.Key, login session.Login) session.Key {
+	t.Helper()
+	login.Trusted = true
+	issued, err := h.service.Login(t.Context(), contract.Call{Key: caller}, login)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return issued.Key
+}
+
+// An authenticated subnet gets a slot beside a flood that has all slots of the unauthenticated ones.
+func TestTurns_EveryValidKeyAuthenticatesItsSubnet(t *testing.T) {
+	t.Parallel()
+	const office = "172.16.0.1"
+	for _, r := range []request{
+		{method: "GET", target: "/v1/session"}, {method: "DELETE", target: "/v1/session"},
+		{method: "POST", target: "/v1/session/touch"}, {method: "GET", target: forwardAuth},
+	} {
+		for isValid, further := range map[bool]int{true: 1, false: 0} {
+			synctest.Test(t, func(t *testing.T) {
+				h := newProxiedFixture(t, func(*api.Config) {})
+				switch {
+				case !isValid:
+					r.key = unknownKey(t)
+				case r.target == forwardAuth:
+					r.key = h.trustedLogin(t, h.admin, session.Login{User: "ann", Site: "example.com"})
+				default:
+					r.key = h.user
+				}
+				h.do(r.from(office))
+				share := (runtime.GOMAXPROCS(0) + 1) / 2
+				page := request{method: "GET", target: "/v1/sessions"}
+				got := h.runnableOf(3*share, func(i int) request {
+					if i == 0 {
+						return page.from(office)
+					}
+					return page.from(fmt.Sprintf("2001:%x::1", i))
+				})
+				if got != share+further {
+					t.Errorf("%s %s, valid %t: %d requests are runnable, want %d", r.method, r.target, isValid, got, share+further)
+				}
+			})
+		}
 	}
 }
 

@@ -26,6 +26,7 @@ func (h *Handler) authenticate(r *http.Request, p apiv1.ForwardAuthParams) (a au
 		Key: h.Cookies.SessionKey(r), Audience: session.SiteAudience(httpx.SiteHost(r)),
 		MaxAuthAge: time.Duration(p.MaxAuthAge), SecondFactor: p.SecondFactor,
 		Address: h.Addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
+		Subnets: h.Subnets,
 	}
 	if h.AllowsSite != nil && !h.AllowsSite(call.Audience) {
 		return a, session.Errorf(session.CodeForbidden, "the site is not in api.pages.sites")
@@ -56,6 +57,7 @@ func (h *Handler) checkSiteKey(r *http.Request, call contract.Call, key session.
 	host, _ := call.Audience.Site()
 	checked, err := h.Service.Check(r.Context(), contract.Call{
 		Key: key, Audience: session.SiteKeyAudience(host), Address: call.Address, UserAgent: call.UserAgent,
+		Subnets: h.Subnets,
 	})
 	switch {
 	case err != nil:

@@ -18,6 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -52,8 +53,8 @@ type Handler struct {
 	// AllowsSite reports whether checks for a site can succeed. nil = for all sites.
 	AllowsSite func(session.Audience) bool
 	SiteKeys   bool // accept site keys, and ask programs for them
-	// OnAuthenticated is called for each request with a valid key.
-	OnAuthenticated func(*http.Request)
+
+	Subnets *fairqueue.AuthenticatedSubnets // for contract.Call
 }
 
 // Serve authorizes one request. The caller writes a returned error with WriteError.
@@ -67,7 +68,6 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	}
 	checked, err := h.authenticate(c.Request(), p)
 	if err == nil {
-		h.OnAuthenticated(c.Request())
 		err = authorize(&checked.CheckResult, p)
 	}
 	if err != nil {

@@ -1,10 +1,15 @@
 package redis
 
-import "github.com/hydrastore/hydrastore/internal/fairqueue"
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+)
 
 const (
-	// outputPerTurn takes about 0.2 ms to encrypt and send.
+	// outputPerTurn takes about outputCost to encrypt and send.
 	outputPerTurn = 128 << 10
+	outputCost    = 200 * time.Microsecond
 	// connectionCommandBytes is the output that takes as long as a command such as CLIENT INFO. Such commands wait in no
 	// queue of the keyspace, and the reply can be a few bytes.
 	connectionCommandBytes = 2 << 10
@@ -15,7 +20,7 @@ const (
 // newIOTurns returns the turns for sending replies and messages, for the input of a crowd, and for each further part of
 // a pipeline. One PUBLISH can cause gigabytes of output on thousands of connections.
 func newIOTurns() *fairqueue.Turns {
-	return fairqueue.NewTurns(ioTurnsPerSlice, "connections")
+	return fairqueue.NewTurns(fairqueue.TurnsConfig{Work: "connections", PerSlice: ioTurnsPerSlice, MaxCost: outputCost})
 }
 
 // Write implements io.Writer for the RESP encoder.

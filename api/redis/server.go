@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,7 +33,7 @@ type Server struct {
 	connections    *connlimit.Limiter
 	parseSlots     *fairqueue.Semaphore
 	ioTurns        *fairqueue.Turns
-	yield          func()               // runtime.Gosched
+	yield          func()               // nil, except in tests
 	reportSlots    *fairqueue.Semaphore // one for each application; see buildsReport
 	shares         *connectionShares
 	budget         memoryBudget
@@ -79,7 +78,6 @@ func New(config Config, service Service) (*Server, error) {
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")
 	s.parseSlots = newParseSlots()
 	s.ioTurns = newIOTurns()
-	s.yield = runtime.Gosched
 	s.shares = newConnectionShares(s.config.MaxConnections)
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)

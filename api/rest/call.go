@@ -62,6 +62,7 @@ func (h *Handler) callFromBearerOrCookie(c echo.Context) (contract.Call, error) 
 	r := c.Request()
 	call := contract.Call{
 		Operator: h.Operator, NoAdminScopes: h.NoAdminScopes, UserAgent: contract.TruncateUserAgent(r.UserAgent()),
+		Subnets: h.Subnets,
 	}
 	call.Address = h.Addresses.ClientAddr(r)
 	text, presented, err := httpx.BearerToken(r.Header)

@@ -30,7 +30,6 @@ func (h *Handler) check(c echo.Context, call contract.Call, p apiv1.CheckParams)
 	if err != nil {
 		return err
 	}
-	h.OnAuthenticated(c.Request())
 	return h.writeCheckResult(c, &call, &checked)
 }
 

@@ -48,15 +48,16 @@ type Handler struct {
 	RedisTLS     bool
 	OperatorHost string
 
-	OnAuthenticated func(*http.Request)                               // follows each successful check and login
-	Stopping        context.Context                                   // ends event streams when the listeners close
-	Ready           func(local bool) error                            // Service.Ready, or an error while the node drains
-	Metrics         http.Handler                                      // serves /metrics; nil = another listener does
-	Index           *apiv1.ServiceIndex                               // the response to GET /; nil redirects to /console
-	Document        []byte                                            // openapi.yaml
-	DocumentSlots   *fairqueue.Semaphore                              // for sending Document, by subnet
-	EventSlots      *fairqueue.Semaphore                              // for encoding the events of streams
-	ForwardAuth     func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
+	Subnets *fairqueue.AuthenticatedSubnets // for contract.Call
+
+	Stopping      context.Context                                   // ends event streams when the listeners close
+	Ready         func(local bool) error                            // Service.Ready, or an error while the node drains
+	Metrics       http.Handler                                      // serves /metrics; nil = another listener does
+	Index         *apiv1.ServiceIndex                               // the response to GET /; nil redirects to /console
+	Document      []byte                                            // openapi.yaml
+	DocumentSlots *fairqueue.Semaphore                              // for sending Document, by subnet
+	EventSlots    *fairqueue.Semaphore                              // for encoding the events of streams
+	ForwardAuth   func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
 }
 
 // Register adds all routes to e.

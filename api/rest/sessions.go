@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -46,7 +47,9 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 		}
 		return err
 	}
-	h.OnAuthenticated(c.Request())
+	if !login.Trusted { // a service counts, not its user
+		call.MarkAuthenticated(fairqueue.Principal{Name: issued.User})
+	}
 	if setsCookie {
 		h.Cookies.SetIfSameOrigin(c.Response().Header(), c.Request(), &issued)
 	}

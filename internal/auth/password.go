@@ -60,7 +60,7 @@ type Hasher struct {
 	waiting      atomic.Int64
 	maxWaiting   int64
 	decoy        string
-	yield        func() // runtime.Gosched
+	pause        func() // fairqueue.Pause
 	// argon2.IDKey
 	derive func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte
 }
@@ -100,7 +100,7 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		slots:        make(chan struct{}, c.Concurrent),
 		unknownSlots: make(chan struct{}, max(1, c.Concurrent-1)),
 		maxWaiting:   int64(c.Waiting),
-		yield:        runtime.Gosched,
+		pause:        fairqueue.Pause,
 		derive:       argon2.IDKey,
 	}
 	var err error
@@ -202,9 +202,6 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// maxRest limits the rest of a slot after a hash that was slow because the node is busy.
-const maxRest = 200 * time.Millisecond
-
 // compute returns once it has the hash. On a busy node its slot then rests for as long as the hash took, because hashes
 // can otherwise occupy every processor.
 func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Argon2Params) ([]byte, error) {
@@ -215,7 +212,7 @@ func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Ar
 	began := time.Now()
 	defer func() {
 		go func() {
-			fairqueue.YieldWhileBusy(min(time.Since(began), maxRest), h.yield)
+			fairqueue.Rest(time.Since(began), h.pause)
 			release()
 		}()
 	}()

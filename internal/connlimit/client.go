@@ -16,7 +16,7 @@ func (c *Conn) SetClient(client net.Addr) error {
 	lim := c.limiter
 	key := lim.subnetKeyOf(client)
 	if lim.limits.TLS {
-		lim.history.countConnection(key)
+		lim.recentConnections.add(key.subnet)
 	}
 	victim, ok := lim.readmit(c, key)
 	lim.evict(victim)

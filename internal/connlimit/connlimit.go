@@ -14,7 +14,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,7 +52,10 @@ type Limits struct {
 	// BoundOutput limits the unsent output that the kernel holds for each connection, also after Close. It has an effect
 	// only on Linux.
 	BoundOutput bool
-	// Yield is a turn's pass through the run queue. nil means runtime.Gosched. Tests count turns or play a busy node.
+	// Authenticated holds the subnets whose turns are shared by principal. A server that authenticates each request adds
+	// to it. nil means a record of the Limiter's own, to which Conn.MarkAuthenticated adds.
+	Authenticated *fairqueue.AuthenticatedSubnets
+	// Yield is nil, except in tests that count turns or play a busy node; see fairqueue.Turns.Take.
 	Yield func()
 }
 
@@ -69,7 +71,7 @@ type Limiter struct {
 	longTurns, shortTurns *turnPools
 	forwardedSlots        *fairqueue.Semaphore // by the allocation of a proxy's client
 	signingSlots          *fairqueue.Semaphore
-	history               subnetHistory
+	recentConnections     recentConnections
 
 	mu        sync.Mutex
 	all       list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
@@ -87,12 +89,13 @@ func New(limits Limits) *Limiter {
 	if limits.PerSubnet == 0 {
 		limits.PerSubnet = limits.Total
 	}
-	if limits.Yield == nil {
-		limits.Yield = runtime.Gosched
+	if limits.Authenticated == nil {
+		limits.Authenticated = fairqueue.NewAuthenticatedSubnets()
 	}
 	return &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
-		longTurns: newTurns(longTurnsPerSlice), shortTurns: newTurns(shortTurnsPerSlice),
+		longTurns:    newTurnPools(fairqueue.TurnsConfig{PerSlice: longTurnsPerSlice}),
+		shortTurns:   newTurnPools(fairqueue.TurnsConfig{PerSlice: shortTurnsPerSlice, MaxCost: shortCost}),
 		signingSlots: newSigningSlots(), forwardedSlots: newForwardedSlots(), forwarded: newForwardedRequests(),
 	}
 }
@@ -155,8 +158,6 @@ type Conn struct {
 	header   atomic.Pointer[forwardedHeader] // nil unless a proxy's current header has taken a turn
 	deadline readDeadline
 
-	markAgainAt atomic.Int64 // until when MarkAuthenticated has nothing to do, in the format of stalledAt
-
 	// Guarded by limiter.mu.
 	inAll, inSubnet *list.Element // nil while the connection is pinned, and after its removal
 	subnet          *list.List    // of inSubnet
@@ -181,7 +182,7 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 		socket.LimitUnsent(raw, maxUnsentBytes)
 	}
 	if lim.limits.TLS {
-		lim.history.countConnection(key)
+		lim.recentConnections.add(key.subnet)
 	}
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
@@ -413,11 +414,17 @@ func (c *Conn) EndWait() {
 	}
 }
 
+// MarkAuthenticated records that the client has presented a valid key of the named principal. For some minutes, the TLS
+// handshakes and the input of its subnet then do not wait behind those of unauthenticated clients.
+func (c *Conn) MarkAuthenticated(principal string) {
+	c.limiter.limits.Authenticated.Add(c.key.Load().subnet, fairqueue.Principal{Name: principal})
+}
+
 // Pin exempts the connection from eviction and from Limits.PerSubnet. The caller must limit pinned connections itself,
 // to fewer than Limits.Total. The connection shares its turns with the others of owner, instead of its subnet's.
 // Pin also calls MarkAuthenticated.
 func (c *Conn) Pin(owner string) {
-	c.MarkAuthenticated()
+	c.MarkAuthenticated(owner)
 	c.flow.Store(new("owner " + owner))
 	c.pinned.Store(true)
 	c.established.Store(true)

@@ -62,7 +62,7 @@ func (c *Conn) awaitTurnForHeader(turns *turnPools) error {
 	}
 	defer c.loseProtectionIfSlow()()
 	began := time.Now()
-	err := c.awaitTurnAsMember(turns, cohort)
+	err := c.awaitTurnInCohort(turns, cohort)
 	c.excludeFromReadDeadline(began) // or a flood would time out and return without ever reaching AwaitClientTurn
 	c.header.Store(&forwardedHeader{cohort: cohort, turns: turns, granted: time.Now()})
 	return err

@@ -49,11 +49,11 @@ func (p *tlsPort) sign(c *connlimit.Conn) (granted *atomic.Bool) {
 	return granted
 }
 
-// flood opens ten connections from each of the subnets, and then requests a slot for each.
+// flood opens ten connections from each of the subnets, which share no allocation, and then requests a slot for each.
 func (p *tlsPort) flood(subnets int) {
 	var conns []*connlimit.Conn
 	for i := range 10 * subnets {
-		conns = append(conns, p.connect("flood", fmt.Sprintf("10.0.%d.1", i%subnets)))
+		conns = append(conns, p.connect("flood", fmt.Sprintf("10.%d.0.1", i%subnets)))
 	}
 	for _, c := range conns {
 		p.sign(c)
@@ -105,18 +105,18 @@ func TestSigningSlots_FloodFromManySubnetsHasOneShare(t *testing.T) {
 	}{
 		{"new subnet", client, func(*tlsPort) {}, true},
 		{"trusted address", trustedProxy, func(p *tlsPort) { p.connectOften(trustedProxy) }, true},
-		{"authenticated subnet", client, func(p *tlsPort) { p.connectOften(client).MarkAuthenticated() }, true},
+		{"authenticated subnet", client, func(p *tlsPort) { p.connectOften(client).MarkAuthenticated("ann") }, true},
 		{"subnet of an application", client, func(p *tlsPort) { p.connectOften(client).Pin("shop") }, true},
 		{"subnet with a long-lived authenticated connection", client, func(p *tlsPort) {
 			conn := p.connectOften(client)
 			for range 30 {
-				conn.MarkAuthenticated()
+				conn.MarkAuthenticated("ann")
 				time.Sleep(time.Minute)
 			}
 			p.connectOften(client)
 		}, true},
 		{"subnet that authenticated long ago", client, func(p *tlsPort) {
-			p.connectOften(client).MarkAuthenticated()
+			p.connectOften(client).MarkAuthenticated("ann")
 			time.Sleep(11 * time.Minute)
 			p.connectOften(client)
 		}, false},
@@ -131,6 +131,37 @@ func TestSigningSlots_FloodFromManySubnetsHasOneShare(t *testing.T) {
 					t.Errorf("waits for %d signatures; want to go ahead of the flood: %v", got, c.goesAhead)
 				}
 			})
+		})
+	}
+}
+
+func TestSigningSlots_ClientPassesFloodOfItsGroup(t *testing.T) {
+	t.Parallel()
+	const client = "198.51.100.1"
+	for name, c := range map[string]struct {
+		subnets           int
+		ofFlood, ofClient string // principals; "" = no key
+	}{
+		"another allocation":            {subnets: 50},
+		"another principal":             {50, "flood", "ann"},
+		"another subnet of a principal": {1, "ann", "ann"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newTLSPort(t)
+			connect := func(from, principal string) *connlimit.Conn {
+				conn := p.connectOften(from)
+				if principal != "" {
+					conn.MarkAuthenticated(principal)
+				}
+				return conn
+			}
+			connect(client, c.ofClient)
+			for i := range 200 {
+				p.sign(connect(fmt.Sprintf("10.0.%d.1", i%c.subnets), c.ofFlood))
+			}
+			if got := p.signaturesBefore(client); got > 2 {
+				t.Errorf("%s waits for %d signatures of the flood, want at most 2", name, got)
+			}
 		})
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"net"
 	"os"
+	"time"
 
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// The turns in a time slice; see fairqueue.NewTurns. A key exchange takes up to a millisecond and a short request a
+// The turns in a time slice; see fairqueue.TurnsConfig. A key exchange takes up to a millisecond and a short request a
 // tenth of that, so either kind keeps other goroutines waiting for at most about 15 ms.
 const (
 	longTurnsPerSlice  = 16
@@ -16,40 +18,45 @@ const (
 )
 
 const (
-	// shortBytes is the input of a short request. As the shortest possible header lines, it takes about 0.1 ms to parse.
+	// shortBytes is the input of a short request. As the shortest possible header lines, it takes shortCost to parse.
 	shortBytes = 2 << 10
+	shortCost  = 100 * time.Microsecond
 	// pacedBytes is the input that a connection in use may read between two turns: one full TLS record.
 	pacedBytes = 16 << 10
 	// crowd is the number of open connections above which short requests need turns, too.
 	crowd = 128
 )
 
-// turnPools has two pools for the same kind of turn, so that a flood without a key leaves slots to the others. In
-// each, the subnets have equal shares.
+// turnPools has two pools for the same kind of turn, so that a flood without a key leaves slots to the others.
+// Principals have equal shares of the first, and allocations of the second, within which their subnets take turns.
 type turnPools struct{ authenticated, others *fairqueue.Turns }
 
-func newTurns(perSlice int) *turnPools {
-	return &turnPools{
-		authenticated: fairqueue.NewTurns(perSlice, "connections"),
-		others:        fairqueue.NewTurns(perSlice, "connections"),
-	}
+func newTurnPools(c fairqueue.TurnsConfig) *turnPools {
+	c.Work = "connections"
+	return &turnPools{authenticated: fairqueue.NewTurns(c), others: fairqueue.NewTurns(c)}
 }
 
-func (p *turnPools) forConn(c *Conn) *fairqueue.Turns {
-	if c.isProxy() || c.pinned.Load() || c.limiter.history.isAuthenticated(*c.key.Load()) {
-		return p.authenticated
+// take waits for a turn of c. cohort is "" unless c is in the flow of the proxies.
+func (p *turnPools) take(c *Conn, cohort string) error {
+	limits, flow := &c.limiter.limits, *c.flow.Load()
+	if c.isProxy() || c.pinned.Load() {
+		return p.authenticated.TakeAt(c.ctx, []string{flow, cohort, ""}, limits.Yield)
 	}
-	return p.others
+	subnet := c.key.Load().subnet
+	if path, ok := limits.Authenticated.Path(subnet); ok {
+		return p.authenticated.TakeAt(c.ctx, path, limits.Yield)
+	}
+	return p.others.TakeAt(c.ctx, []string{clientnet.Allocation(subnet).String(), flow}, limits.Yield)
 }
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
 func (c *Conn) awaitTurn(turns *turnPools) error {
-	return c.awaitTurnAsMember(turns, c.currentCohort())
+	return c.awaitTurnInCohort(turns, c.currentCohort())
 }
 
-func (c *Conn) awaitTurnAsMember(turns *turnPools, member string) error {
-	err := turns.forConn(c).TakeAsMember(c.ctx, *c.flow.Load(), member, c.limiter.limits.Yield)
+func (c *Conn) awaitTurnInCohort(turns *turnPools, cohort string) error {
+	err := turns.take(c, cohort)
 	if err != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}

@@ -135,10 +135,14 @@ func newFloodedPort(t *testing.T) *floodedPort {
 	return p
 }
 
-// sendLongHeaders sends one on each of n new connections from the nth subnet. done is set when the last is parsed.
+// sendLongHeaders sends one on each of n new connections from the nth allocation. done is set when the last is parsed.
 func (p *floodedPort) sendLongHeaders(nth, n int) (done *atomic.Bool) {
+	return p.sendLongHeadersFrom(fmt.Sprintf("2001:%x::1", nth), n)
+}
+
+func (p *floodedPort) sendLongHeadersFrom(address string, n int) (done *atomic.Bool) {
 	for range n {
-		c, parsed := p.connect("client", fmt.Sprintf("2001:db8:%x::1", nth)), &atomic.Bool{}
+		c, parsed := p.connect("client", address), &atomic.Bool{}
 		go func() {
 			_ = read(c, 4096)
 			p.served.Add(1)
@@ -155,7 +159,7 @@ func TestTurns_SubnetsWithoutKeyLeaveSlotsToAuthenticatedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slots := max(2, runtime.GOMAXPROCS(0))
 		p := newFloodedPort(t)
-		p.connect("user", "2001:db8::2").MarkAuthenticated()
+		p.connect("user", "2001::2").MarkAuthenticated("ann")
 		for subnet := range 3 * slots {
 			p.sendLongHeaders(1+subnet, 1)
 		}
@@ -163,6 +167,35 @@ func TestTurns_SubnetsWithoutKeyLeaveSlotsToAuthenticatedOnes(t *testing.T) {
 		p.sendLongHeaders(0, 1)
 		if all := p.runnable.Load(); ofFlood != int64(slots) || all != ofFlood+1 {
 			t.Errorf("the flood has %d of %d slots, want %d of %d", ofFlood, all, slots, slots+1)
+		}
+	})
+}
+
+func TestTurns_SubnetsOfOnePrincipalGetOneShare(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		share := (runtime.GOMAXPROCS(0) + 1) / 2
+		p := newFloodedPort(t)
+		for subnet := range 3 * share {
+			p.connect("flood", fmt.Sprintf("2001:%x::2", subnet)).MarkAuthenticated("flood")
+			p.sendLongHeaders(subnet, 1)
+		}
+		if got := int(p.runnable.Load()); got != share {
+			t.Errorf("the flood has %d slots, want %d", got, share)
+		}
+	})
+}
+
+func TestTurns_SubnetsOfOneAllocationGetOneShare(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		share := (runtime.GOMAXPROCS(0) + 1) / 2
+		p := newFloodedPort(t)
+		for subnet := range 3 * share {
+			p.sendLongHeadersFrom(fmt.Sprintf("2001:db8:%x::1", subnet), 1)
+		}
+		if got := int(p.runnable.Load()); got != share {
+			t.Errorf("the flood has %d slots, want %d", got, share)
 		}
 	})
 }
@@ -176,10 +209,10 @@ func TestTurns_SubnetWaitsForOneRoundOfTheOthers(t *testing.T) {
 		for i := range subnets / 2 {
 			p.sendLongHeaders(1+2*i, 7)
 			for range 10 {
-				p.connect("idle", fmt.Sprintf("2001:db8:%x::1", 2+2*i))
+				p.connect("idle", fmt.Sprintf("2001:%x::1", 2+2*i))
 			}
 			p.sendLongHeaders(2+2*i, 7)
-			p.connect("prober", "2001:db8::1")
+			p.connect("prober", "2001::1")
 		}
 		for probed := p.sendLongHeaders(0, 1); !probed.Load(); synctest.Wait() {
 			p.pass <- struct{}{}

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/clientnet"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -30,6 +32,15 @@ type Call struct {
 	MaxAuthAge time.Duration
 	// SecondFactor makes a Check fail unless that authentication included a second factor.
 	SecondFactor bool
+	// Subnets is the record by which the server of this call shares its processors; nil = none.
+	Subnets *fairqueue.AuthenticatedSubnets
+}
+
+// MarkAuthenticated records in c.Subnets that the caller has presented a valid key or password of p.
+func (c *Call) MarkAuthenticated(p fairqueue.Principal) {
+	if c.Subnets != nil {
+		c.Subnets.Add(clientnet.Subnet(c.Address), p)
+	}
 }
 
 // Consistency is the consistency level of a read.

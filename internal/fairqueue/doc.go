@@ -10,6 +10,6 @@
 //  4. If the queue is full, the largest flow gives way (Queue.Victim).
 //
 // Queue is the data structure, for owners with their own scheduling. Semaphore limits concurrent work with it.
-// RecentAttempts finds the subnets of a flood. RejectionPacer bounds the time that a node spends on rejecting. Turns,
-// time slices and YieldWhileBusy make up for the priorities that Go's scheduler lacks.
+// RecentAttempts and AuthenticatedSubnets assign flows to subnets. RejectionPacer bounds the time that a node spends on
+// rejecting. Turns and time slices make up for the priorities that Go's scheduler lacks; both give way with Rest.
 package fairqueue

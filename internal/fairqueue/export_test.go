@@ -10,13 +10,19 @@ func NewTimeSlicedSlot(pause func()) *Semaphore {
 }
 
 // NewTurnsWithOneSlot is NewTurns for any number of processors.
-func NewTurnsWithOneSlot(perSlice int) *Turns {
-	t := NewTurns(perSlice, "requests")
-	t.slots = NewSemaphore(1, "requests")
+func NewTurnsWithOneSlot(c TurnsConfig) *Turns {
+	t := NewTurns(c)
+	t.slots = NewSemaphore(1, c.Work)
 	return t
 }
 
 // ContinueSlice plays a goroutine that has waited for a processor since it got its slot.
 func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool, yield func()) {
 	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, yield)
+}
+
+// ContinueUsedSlice is like Turns.ContinueSlice, for a slot whose backlog has used up its time slice.
+func (s *Semaphore) ContinueUsedSlice(waited time.Duration) {
+	granted := slot{semaphore: s}
+	granted.continueTimeSlice(&handover{at: time.Now().Add(-waited), slice: timeSlice{minTimeSlice}, hasBacklog: true})
 }

@@ -40,6 +40,8 @@ type handover struct {
 	flow       string    // that has released the slot
 	slice      timeSlice // of the slot
 	hasBacklog bool      // more requests of the new holder's flow are waiting
+
+	withoutSlot bool // the request may start but has nothing to release; only for Turns
 }
 
 // NewSemaphore returns a Semaphore with the given number of slots, at least 1. One flow gets at most half of them,
@@ -60,8 +62,8 @@ func NewFlowLimit(slots int, work string) *Semaphore {
 	return &Semaphore{work: work, perFlow: slots, free: math.MaxInt, held: map[string]int{}}
 }
 
-// WithTimeSlices makes a slot Pause after each time slice in which one flow's backlog has kept it busy. Acquire then
-// pauses whatever its context. WithTimeSlices returns s, and must precede all other calls.
+// WithTimeSlices makes a slot Rest after each time slice in which one flow's backlog has kept it busy. Acquire then
+// rests whatever its context. WithTimeSlices returns s, and must precede all other calls.
 func (s *Semaphore) WithTimeSlices() *Semaphore {
 	s.pause = Pause
 	return s
@@ -79,11 +81,17 @@ func (s *Semaphore) Acquire(ctx context.Context, flow string) (release func(), e
 
 // AcquireAsMember is Acquire for a flow whose members, such as subnets, take turns within its share.
 func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (release func(), err error) {
-	from, err := s.acquire(ctx, flow, member)
+	return s.AcquireAt(ctx, []string{flow, member})
+}
+
+// AcquireAt is Acquire for a path of a Queue, whose first element is the flow. All paths of one Semaphore must have the
+// same length; those of Acquire and AcquireAsMember have two elements.
+func (s *Semaphore) AcquireAt(ctx context.Context, path []string) (release func(), err error) {
+	from, err := s.acquire(ctx, path)
 	if err != nil {
 		return nil, err
 	}
-	granted := &slot{semaphore: s, flow: flow}
+	granted := &slot{semaphore: s, flow: path[0]}
 	if from != nil && s.pause != nil {
 		granted.continueTimeSlice(from)
 	}
@@ -91,8 +99,8 @@ func (s *Semaphore) AcquireAsMember(ctx context.Context, flow, member string) (r
 }
 
 // acquire takes a slot, which the caller must release. The handover is nil if the slot was free.
-func (s *Semaphore) acquire(ctx context.Context, flow, member string) (*handover, error) {
-	request, admitted := s.takeSlotOrEnqueue(ctx, flow, member)
+func (s *Semaphore) acquire(ctx context.Context, path []string) (*handover, error) {
+	request, admitted := s.takeSlotOrEnqueue(ctx, path)
 	switch {
 	case !admitted:
 		return nil, ErrOverloaded(s.work)
@@ -119,6 +127,9 @@ func (s *slot) continueTimeSlice(from *handover) {
 	if from.flow == s.flow {
 		s.slice = from.slice
 	}
+	if waited := time.Since(from.at); waited > idlePause { // for a processor
+		s.slice.extend(waited)
+	}
 	if s.slice.isUsedUp() && from.hasBacklog {
 		s.slice.renew(s.semaphore.pause)
 	}
@@ -130,22 +141,22 @@ func (s *slot) release() {
 		return
 	}
 	if !s.began.IsZero() {
-		s.slice.used += time.Since(s.began)
+		s.slice.use(time.Since(s.began))
 	}
 	s.semaphore.release(s.flow, s.slice)
 }
 
 // takeSlotOrEnqueue returns a nil request if the caller has a slot or is not admitted.
 func (s *Semaphore) takeSlotOrEnqueue(
-	ctx context.Context, flow, member string,
+	ctx context.Context, path []string,
 ) (_ *Item[string, slotRequest], admitted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	flow := path[0]
 	if s.mayRunLocked(flow) { // then none of its requests is waiting
 		s.takeSlotLocked(flow)
 		return nil, true
 	}
-	path := []string{flow, member}
 	admits := s.waiting.Admits
 	if s.held[flow] > 0 { // it gets its own slots back, however long other flows keep theirs
 		admits = s.waiting.admitsAtGroupRate
@@ -198,6 +209,18 @@ func (s *Semaphore) release(flow string, slice timeSlice) {
 		s.takeSlotLocked(next.Value.flow)
 		hasBacklog := s.waiting.hasGroup(next.Value.flow)
 		next.Value.from = handover{at: time.Now(), flow: flow, slice: slice, hasBacklog: hasBacklog}
+		close(next.Value.granted)
+	}
+}
+
+// startWithoutSlot ends the wait of the next n requests, or of all if there are fewer.
+func (s *Semaphore) startWithoutSlot(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for range min(n, s.waiting.Len()) {
+		next := s.waiting.Next()
+		s.waiting.Serve(next)
+		next.Value.from = handover{withoutSlot: true}
 		close(next.Value.granted)
 	}
 }

@@ -53,7 +53,7 @@ func TestSemaphore_BacklogPausesAfterEachTimeSlice(t *testing.T) {
 // Time is simulated.
 func TestCheckpoint_PausesLessOftenOnBusyNode(t *testing.T) {
 	t.Parallel()
-	for pause, want := range map[time.Duration]int{0: 100, 20 * time.Millisecond: 20, time.Second: 10} {
+	for pause, want := range map[time.Duration]int{0: 100, 17 * time.Millisecond: 20, time.Second: 10} {
 		synctest.Test(t, func(t *testing.T) {
 			pauses := 0
 			checkpoint := fairqueue.NewCheckpoint(func() {
@@ -66,6 +66,19 @@ func TestCheckpoint_PausesLessOftenOnBusyNode(t *testing.T) {
 			}
 			if pauses != want {
 				t.Errorf("a computation of 100 ms had %d pauses of %v, want %d", pauses, pause, want)
+			}
+		})
+	}
+}
+
+func TestSemaphore_WaitForProcessorReplacesPause(t *testing.T) {
+	t.Parallel()
+	for waited, want := range map[time.Duration]int{0: 1, 5 * time.Millisecond: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			pauses := 0
+			fairqueue.NewTimeSlicedSlot(func() { pauses++ }).ContinueUsedSlice(waited)
+			if pauses != want {
+				t.Errorf("after a wait of %v: got %d pauses, want %d", waited, pauses, want)
 			}
 		})
 	}

@@ -1,22 +1,11 @@
 package fairqueue
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"runtime"
 	"time"
-)
-
-const (
-	// turnSlice is the use of a slot after which it passes through the run queue.
-	turnSlice = time.Millisecond
-	// congestedSlice is the longest slice without a rest. Hundreds of short requests fit into it.
-	congestedSlice = 5 * time.Millisecond
-	// maxRest limits a rest, because a slice is also long if the whole process was stopped.
-	maxRest = 100 * time.Millisecond
-	// restSlices is the length of the rest after a slice that took more than congestedSlice, in such slices. A flood
-	// thus gets a third of the time while the processors are busy. Few slices of cheap requests are that long
-	// (docs/adr/0191).
-	restSlices = 2
 )
 
 // Turns paces short computations that thousands of goroutines may want to start at once. Its methods are safe for
@@ -29,56 +18,90 @@ const (
 //     time. On a busy one, further goroutines queue up meanwhile.
 //  2. A goroutine hands its slot on before it computes, so a client that stalls cannot keep it. The successor needs a
 //     processor to do the same, so its wait for one measures the computations before it.
-//  3. After a millisecond of such waits, the slot passes through the run queue again. If they took much longer and
-//     the flow has a backlog, the slot rests instead.
+//  3. After a time slice of such waits, the slot passes through the run queue again. If the flow has a backlog, the
+//     slot rests instead.
+//  4. If all that took long, the slot starts several waiting computations at once. Other work could otherwise limit it
+//     to one for each pass through the run queue, a few dozen a second.
 type Turns struct {
 	slots  *Semaphore
-	minUse time.Duration // of a turn
+	config TurnsConfig
 }
 
-// NewTurns returns Turns whose slots each start at most perSlice computations between two passes through the run queue.
-// That bounds those that first wait for something else, such as a lock. work is a plural noun for error messages.
-func NewTurns(perSlice int, work string) *Turns {
-	return &Turns{
-		slots:  NewSemaphore(max(2, runtime.GOMAXPROCS(0)), work),
-		minUse: turnSlice / time.Duration(perSlice),
-	}
+// TurnsConfig configures Turns. Only MaxCost is optional.
+type TurnsConfig struct {
+	Work string // a plural noun for error messages
+	// PerSlice is how many computations a slot starts at most in a millisecond of its time slice. It bounds those that
+	// first wait for something else, such as a lock.
+	PerSlice int
+	// MaxCost limits what one turn counts, if no computation takes longer. On a busy node, the wait for a processor also
+	// measures the work of other flows. 0 means no limit.
+	MaxCost time.Duration
 }
 
-// Take waits for a turn of flow. yield is runtime.Gosched, except in tests. The errors are those of Semaphore.Acquire.
-// Take can rest for 100 ms after the wait, whatever its context.
+// NewTurns returns Turns without waiting goroutines.
+func NewTurns(c TurnsConfig) *Turns {
+	c.MaxCost = cmp.Or(c.MaxCost, math.MaxInt64)
+	return &Turns{slots: NewSemaphore(max(2, runtime.GOMAXPROCS(0)), c.Work), config: c}
+}
+
+// Take waits for a turn of flow. yield is nil, except in tests, where it replaces both runtime.Gosched and Pause. The
+// errors are those of Semaphore.Acquire. Take can rest for 200 ms after the wait, whatever its context.
 func (t *Turns) Take(ctx context.Context, flow string, yield func()) error {
-	return t.TakeAsMember(ctx, flow, "", yield)
+	return t.TakeAt(ctx, []string{flow}, yield)
 }
 
-// TakeAsMember is Take for a flow whose members, such as subnets, take turns within its share.
-func (t *Turns) TakeAsMember(ctx context.Context, flow, member string, yield func()) error {
-	from, err := t.slots.acquire(ctx, flow, member)
+// TakeAt is Take for a path of a Queue, whose first element is the flow. All paths of one Turns must have the same
+// length; those of Take have one element.
+func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
+	from, err := t.slots.acquire(ctx, path)
 	if err != nil {
 		return err
 	}
-	var used time.Duration
-	if from == nil {
-		yield()
-	} else {
-		used = t.continueSlice(from, yield)
+	if from != nil && from.withoutSlot {
+		return nil
 	}
-	t.slots.release(flow, timeSlice{used: used})
+	heldSince := time.Now()
+	if from != nil {
+		heldSince = from.at
+	}
+	slice := t.continueSlice(from, yield)
+	if overdue := t.turnsDueIn(time.Since(heldSince)); overdue > 0 {
+		t.slots.startWithoutSlot(overdue)
+	}
+	t.slots.release(path[0], slice)
 	return nil
 }
 
-// continueSlice adds a turn to the slot's time slice and returns its use, or 0 if the slice has ended.
-func (t *Turns) continueSlice(from *handover, yield func()) (used time.Duration) {
-	used = from.slice.used + max(time.Since(from.at), t.minUse)
+// minRatePeriod is the delay of a slot that PerSlice further computations make up for. These take about a quarter of
+// it. A longer delay starts no more.
+const minRatePeriod = 64 * time.Millisecond
+
+func (t *Turns) turnsDueIn(d time.Duration) int {
+	return int(min(d, minRatePeriod) * time.Duration(t.config.PerSlice) / minRatePeriod)
+}
+
+// continueSlice adds a turn to the slot's time slice, and returns the slice for the slot's next holder. from is nil if
+// the slot was free.
+func (t *Turns) continueSlice(from *handover, yield func()) timeSlice {
+	pause := yield
+	if yield == nil {
+		yield, pause = runtime.Gosched, Pause
+	}
+	if from == nil {
+		yield()
+		return timeSlice{}
+	}
+	slice, minCost := from.slice, minTimeSlice/time.Duration(t.config.PerSlice)
+	slice.used += min(max(time.Since(from.at), minCost), t.config.MaxCost)
 	switch {
-	case used < turnSlice:
-		return used
-	case used > congestedSlice && from.hasBacklog:
-		time.Sleep(min(restSlices*used, maxRest))
+	case !slice.isUsedUp():
+	case from.hasBacklog:
+		slice.renew(pause)
 	default:
 		yield()
+		slice = timeSlice{}
 	}
-	return 0
+	return slice
 }
 
 const (

@@ -1,6 +1,7 @@
 package fairqueue_test
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,7 +15,7 @@ func TestTurns_BacklogPassesRunQueueOncePerSlice(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const perSlice, slices = 4, 3
-		turns := fairqueue.NewTurnsWithOneSlot(perSlice)
+		turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice})
 		var started, passes atomic.Int64
 		pass := make(chan struct{})
 		var flood sync.WaitGroup
@@ -42,27 +43,59 @@ func TestTurns_BacklogPassesRunQueueOncePerSlice(t *testing.T) {
 	})
 }
 
-// Time is simulated.
-func TestTurns_SlotRestsOnlyAfterLongSliceOfBacklog(t *testing.T) {
+// Time is simulated. Other work makes each pass through the run queue long.
+func TestTurns_SlowPassStartsSeveralComputations(t *testing.T) {
 	t.Parallel()
-	const ms = time.Millisecond
+	const perSlice, ms = 16, time.Millisecond
+	for pass, further := range map[time.Duration]int64{ms: 0, 20 * ms: 5, time.Hour: perSlice} {
+		synctest.Test(t, func(t *testing.T) {
+			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice})
+			var started atomic.Int64
+			passed := make(chan struct{})
+			defer close(passed)
+			for range 10 * perSlice {
+				go func() {
+					if turns.Take(context.Background(), "shop", func() { <-passed }) == nil {
+						started.Add(1)
+					}
+				}()
+			}
+			time.Sleep(pass)
+			passed <- struct{}{}
+			synctest.Wait()
+			if got, want := started.Load(), perSlice+further; got != want {
+				t.Errorf("%d computations have started after a pass of %v, want %d", got, pass, want)
+			}
+		})
+	}
+}
+
+// Time is simulated.
+func TestTurns_BacklogRestsOnlyOnBusyNode(t *testing.T) {
+	t.Parallel()
+	const ms, busy = time.Millisecond, 300 * time.Microsecond
+	normal := fairqueue.TurnsConfig{PerSlice: 16}
+	cheap := fairqueue.TurnsConfig{PerSlice: 16, MaxCost: ms / 10}
 	for name, c := range map[string]struct {
+		config     fairqueue.TurnsConfig
 		waited     time.Duration // for a processor
 		hasBacklog bool
-		rest       time.Duration
-		passes     int
+		pause      time.Duration
+		want       time.Duration // in whole milliseconds, rounded up
 	}{
-		"within the slice":     {waited: ms / 2, hasBacklog: true},
-		"short slice":          {waited: 2 * ms, hasBacklog: true, passes: 1},
-		"long slice":           {waited: 10 * ms, hasBacklog: true, rest: 20 * ms},
-		"paused process":       {waited: time.Second, hasBacklog: true, rest: 100 * ms},
-		"flow without backlog": {waited: 10 * ms, passes: 1},
+		"within the slice":     {normal, ms / 2, true, busy, 0},
+		"short slice":          {normal, ms, true, busy, ms},
+		"long slice":           {normal, 10 * ms, true, busy, 10 * ms},
+		"idle node":            {normal, 10 * ms, true, 0, 0},
+		"stopped process":      {normal, time.Second, true, busy, 200 * ms},
+		"flow without backlog": {normal, 10 * ms, false, busy, ms},
+		"work of other flows":  {cheap, 10 * ms, true, busy, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			began, passes := time.Now(), 0
-			fairqueue.NewTurnsWithOneSlot(16).ContinueSlice(c.waited, c.hasBacklog, func() { passes++ })
-			if rest := time.Since(began); rest != c.rest || passes != c.passes {
-				t.Errorf("%s: got a rest of %v and %d passes, want %v and %d", name, rest, passes, c.rest, c.passes)
+			began := time.Now()
+			fairqueue.NewTurnsWithOneSlot(c.config).ContinueSlice(c.waited, c.hasBacklog, func() { time.Sleep(c.pause) })
+			if got := (time.Since(began) + ms - 1).Truncate(ms); got != c.want {
+				t.Errorf("%s: got a rest of %v, want %v", name, got, c.want)
 			}
 		})
 	}

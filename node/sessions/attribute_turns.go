@@ -2,7 +2,6 @@ package sessions
 
 import (
 	"context"
-	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -17,7 +16,7 @@ const (
 	cheapAttributeBytes = 1 << 10
 	// decryptionBytes is added to the size of a sealed attribute, whose key must be derived first.
 	decryptionBytes = 256
-	// responsesPerSlice suits responses of up to a millisecond; see fairqueue.NewTurns.
+	// responsesPerSlice suits responses of up to a millisecond; see fairqueue.TurnsConfig.
 	responsesPerSlice = 16
 )
 
@@ -28,12 +27,14 @@ type attributeTurns struct {
 	fsm   *fsm.Machine
 	local *localAttributes
 	turns *fairqueue.Turns
-	yield func() // runtime.Gosched
+	yield func() // nil, except in tests
 }
 
 func newAttributeTurns(c *core.Core, m *fsm.Machine, local *localAttributes) *attributeTurns {
-	turns := fairqueue.NewTurns(responsesPerSlice, "requests of this caller for large attributes")
-	return &attributeTurns{core: c, fsm: m, local: local, turns: turns, yield: runtime.Gosched}
+	turns := fairqueue.NewTurns(fairqueue.TurnsConfig{
+		Work: "requests of this caller for large attributes", PerSlice: responsesPerSlice,
+	})
+	return &attributeTurns{core: c, fsm: m, local: local, turns: turns}
 }
 
 // beforeRead precedes a response with the target's attributes. Errors: CodeOverloaded.
@@ -80,7 +81,8 @@ func (a *attributeTurns) take(ctx context.Context, payer *fsm.SessionRecord, use
 	if bytes <= cheapAttributeBytes {
 		return nil
 	}
-	err := fairqueue.TakeTurnsFor(bytes, func() error { return a.turns.TakeAsMember(ctx, flowOf(payer), user, a.yield) })
+	path := []string{flowOf(payer), user}
+	err := fairqueue.TakeTurnsFor(bytes, func() error { return a.turns.TakeAt(ctx, path, a.yield) })
 	if err != nil {
 		a.core.CountShed(fsm.KeyOwner{Name: payer.User})
 	}

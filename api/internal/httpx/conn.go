@@ -41,13 +41,6 @@ func AwaitClientTurn(r *http.Request, client func() netip.Addr) {
 	}
 }
 
-// MarkAuthenticated records that the request had a valid key; see connlimit.Conn.MarkAuthenticated.
-func MarkAuthenticated(r *http.Request) {
-	if conn, ok := r.Context().Value(limitedConnKey{}).(*connlimit.Conn); ok {
-		conn.MarkAuthenticated()
-	}
-}
-
 // AbandonBody closes the connection after the response, because net/http would otherwise wait for the unread body
 // before it responds. It still waits for the body before it closes, so the connection is evictable from now on.
 func AbandonBody(c echo.Context) {

@@ -105,7 +105,7 @@ func (l *Link) serveConn(limited *connlimit.Conn, counted *byteCountingConn) {
 		return
 	}
 	limited.SetInUse(true)
-	limited.MarkAuthenticated()
+	limited.MarkAuthenticated(from.NodeID)
 	if purpose != PurposeRaft {
 		l.serveCalls(newServerConn(l, newFramedConn(conn, counted), from, purpose))
 		return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
@@ -143,11 +144,16 @@ func isValidAt(c contract.Call, r fsm.SessionRecord) bool {
 // admit reports whether c may use the session r, to which one of its keys belongs. If not, the key is treated as
 // unknown. A service presents the keys of its users wherever they logged in, except those of the console, of
 // applications and site keys. CodeForbidden: the service may not act under the session's policy.
+//
+// Admitting the caller's own key also marks its subnet as authenticated.
 func (ks *Keys) admit(c contract.Call, which keyOfCall, r fsm.SessionRecord) (bool, error) {
 	_, isSiteKey := r.Audience.KeySite()
 	switch {
+	case which == callerKey && isValidAt(c, r):
+		c.MarkAuthenticated(holderOf(&r))
+		return true, nil
 	case which == callerKey:
-		return isValidAt(c, r), nil
+		return false, nil
 	case r.Audience == session.AudienceConsole || r.Audience == session.AudienceRedis || isSiteKey:
 		return false, nil
 	case !c.Operator && !ks.fsm.MayActUnderPolicy(c.Key.Hash(), r.Policy):
@@ -157,6 +163,13 @@ func (ks *Keys) admit(c contract.Call, which keyOfCall, r fsm.SessionRecord) (bo
 		return false, contract.ErrServicePolicyForbidden(r.Policy)
 	}
 	return true, nil
+}
+
+func holderOf(r *fsm.SessionRecord) fairqueue.Principal {
+	if r.Confined {
+		return fairqueue.Principal{Name: r.User, ServicePolicy: r.Policy}
+	}
+	return fairqueue.Principal{Name: r.User}
 }
 
 // AdmitTarget applies admit and the check of the session number to the key of the session that c acts on, which is
