@@ -10,6 +10,8 @@ import (
 const (
 	OpWatch            = appdb.OpWatch
 	OpDeleteSessions   = appdb.OpDeleteSessions
+	OpCacheScript      = appdb.OpCacheScript
+	OpLoadScript       = appdb.OpLoadScript
 	ScriptDatabase     = appdb.ScriptDatabase
 	MetadataDatabase   = appdb.MetadataDatabase
 	UsersRecognisedKey = appdb.UsersRecognisedKey
@@ -39,6 +41,16 @@ type (
 
 // TimeOperation returns the operation that replaces TIME in a script, and replies with the given Unix microseconds.
 func TimeOperation(micros int64) *fsmpb.Operation { return appdb.TimeOperation(micros) }
+
+// CacheScriptOperation returns the operation that stores the script of an EVAL under its SHA-1, until it is evicted.
+func CacheScriptOperation(sha, source string) *fsmpb.Operation {
+	return appdb.CacheScriptOperation(sha, source)
+}
+
+// LoadScriptOperation returns the operation that stores the script of a SCRIPT LOAD under its SHA-1.
+func LoadScriptOperation(sha, source string) *fsmpb.Operation {
+	return appdb.LoadScriptOperation(sha, source)
+}
 
 // MayWrite reports whether a transaction has an operation that can change the state.
 func MayWrite(tx *fsmpb.Transaction) bool { return appdb.MayWrite(tx) }

@@ -38,7 +38,9 @@ func canAddData(o *fsmpb.Operation) bool {
 		"lpop", "rpop", "lmpop", "blpop", "brpop", "blmpop", "spop",
 		"zpopmax", "zpopmin", "zmpop", "bzpopmax", "bzpopmin", "bzmpop":
 		return false
+	case fsm.OpCacheScript, fsm.OpLoadScript:
+		return true
 	}
-	command := keyspace.Lookup(o.GetName()) // nil for the server's own operations, which watch or delete
+	command := keyspace.Lookup(o.GetName()) // nil for the server's other operations, which watch or delete
 	return command != nil && command.Flags&keyspace.Write != 0
 }

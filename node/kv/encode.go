@@ -138,12 +138,20 @@ func (e *commandEncoder) encodeOperation(c contract.Command) (*fsmpb.Operation, 
 	for i, arg := range c.Args {
 		op.Args[i] = []byte(arg)
 	}
+	if err := e.countBytes(op); err != nil {
+		return nil, err
+	}
+	return op, nil
+}
+
+// countBytes adds op to the encoded bytes, and returns an error if they exceed the limit of a transaction.
+func (e *commandEncoder) countBytes(op *fsmpb.Operation) error {
 	const framing = 8 // the tag, the length and in_script
 	e.bytes += op.SizeVT() + framing
 	if e.bytes > maxTransactionBytes {
-		return nil, errTransactionTooLarge
+		return errTransactionTooLarge
 	}
-	return op, nil
+	return nil
 }
 
 // classifyKeys adds the session keys and their owners to op. It returns a frameworkDetectedError if a value reveals the

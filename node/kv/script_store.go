@@ -6,17 +6,11 @@ import (
 	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 	"github.com/hydrastore/hydrastore/session"
-)
-
-// Script sources are stored in the replicated state, because a client's connection pool may send the next EVALSHA to
-// another node.
-const (
-	evalScripts    = "EVAL" // key of the list of scripts stored by EVAL; upper case, so it cannot be a SHA
-	maxEvalScripts = 500    // as in Redis 7.4
 )
 
 func newScriptDatabaseCommand(name string, args ...string) contract.Command {
@@ -25,6 +19,16 @@ func newScriptDatabaseCommand(name string, args ...string) contract.Command {
 
 func (r *scriptExecution) runInScriptDatabase(name string, args ...string) keyspace.Reply {
 	return r.runDataCommand(newScriptDatabaseCommand(name, args...), r.draft.Run)
+}
+
+// storeScript adds an operation that stores a script to the transaction. It sets r.err if that fails.
+func (r *scriptExecution) storeScript(op *fsmpb.Operation) {
+	if r.err == nil {
+		r.err = r.countBytes(op)
+	}
+	if r.err == nil {
+		_, r.err = r.draft.Run(op)
+	}
 }
 
 // loadScriptSource returns the source of a stored script, or a null reply. The script runs after a read index, so this
@@ -44,10 +48,7 @@ func (r *scriptExecution) compileBySHA(sha string) (*script.Script, error) {
 func (r *scriptExecution) compileSource(source string) (*script.Script, error) {
 	compiled, err := r.service.compiled.getOrCompile(source)
 	if sha := script.SHA1(source); err == nil && r.loadScriptSource(sha).IsNull() {
-		r.runInScriptDatabase("set", sha, source)
-		if r.runInScriptDatabase("rpush", evalScripts, sha).Int > maxEvalScripts {
-			r.runInScriptDatabase("del", r.runInScriptDatabase("lpop", evalScripts).Str)
-		}
+		r.storeScript(fsm.CacheScriptOperation(sha, source))
 	}
 	return compiled, err
 }
@@ -60,8 +61,7 @@ func (r *scriptExecution) scriptCommand(name string, args []string) keyspace.Rep
 			return keyspace.ErrorReply(err)
 		}
 		sha := script.SHA1(args[0])
-		r.runInScriptDatabase("setnx", sha, args[0])
-		r.runInScriptDatabase("lrem", evalScripts, "0", sha)
+		r.storeScript(fsm.LoadScriptOperation(sha, args[0]))
 		return keyspace.Bulk(sha)
 	case name == "exists" && len(args) > 0:
 		replies := make([]keyspace.Reply, len(args))

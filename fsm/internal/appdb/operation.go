@@ -14,13 +14,15 @@ const (
 	OpDeleteSessions = "#delete-sessions" // deletes a batch of sessions; replies whether any are left in the database
 	opReclassify     = "#reclassify"      // see KeyInfo.ConvertToSessionOperation
 	opTime           = "#time"            // see TimeOperation
+	OpCacheScript    = "#cache-script"    // see CacheScriptOperation
+	OpLoadScript     = "#load-script"     // see LoadScriptOperation
 )
 
 const errMalformedOperation keyspace.Error = "ERR malformed operation"
 
 // InternalOperations returns the names of the operations that are not Redis commands.
 func InternalOperations() []string {
-	return []string{"", OpWatch, OpDeleteSessions, opReclassify, opTime}
+	return []string{"", OpWatch, OpDeleteSessions, opReclassify, opTime, OpCacheScript, OpLoadScript}
 }
 
 // IsKnownOperation reports whether this release can apply an operation.
@@ -88,6 +90,12 @@ func (d database) runInternal(args []string) (keyspace.Reply, error) {
 		return d.reclassify(args[0], args[1], d.hints[0]), nil
 	case name == opTime && len(args) == 1:
 		return d.time(args[0])
+	case name == OpCacheScript && len(args) == 2:
+		d.cacheScript(args[0], args[1])
+		return keyspace.OK(), nil
+	case name == OpLoadScript && len(args) == 2:
+		d.loadScript(args[0], args[1])
+		return keyspace.OK(), nil
 	case name == OpDeleteSessions:
 		return boolReply(d.deleteSessions()), nil
 	}
