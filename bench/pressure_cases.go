@@ -47,6 +47,7 @@ func pressureCases() []pressureCase {
 		{name: "unions", connections: 12, prepare: unions},
 		{name: "patterns", connections: 12, prepare: patterns},
 		{name: "nested-values", connections: 12, prepare: nestedValues},
+		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
@@ -192,6 +193,21 @@ func nestedValues(_ context.Context, p *target) (callerFactory, error) {
 		encodeCommand("SET", key, fmt.Sprintf(value, 0), "EX", ttlSeconds),
 		encodeCommand("SET", key, fmt.Sprintf(value, 1), "EX", ttlSeconds),
 	), nil
+}
+
+// heldReplies combines a large reply with a command that waits: for a slot, for the log, or for the parsing of a session.
+func heldReplies(ctx context.Context, p *target) (callerFactory, error) {
+	multi, exec := encodeCommand("MULTI"), encodeCommand("EXEC")
+	grow, take := encodeCommand("SETRANGE", "blob", 4_000_000, "x"), encodeCommand("GETDEL", "blob")
+	reports := slices.Repeat([][]byte{encodeCommand("INFO")}, 30)
+	key := visit{user: 2 * bystanderSessions}.expressKey()
+	kinds := []callerFactory{
+		pipelines(p, slices.Concat([][]byte{multi}, reports, [][]byte{grow, take, exec})...),
+		pipelines(p, encodeCommand("LRANGE", "list", 0, -1), encodeCommand("INCR", "counter")),
+		pipelines(p, multi, encodeCommand("SETRANGE", key, 0, "x"), grow, take, exec),
+	}
+	err := fillCollection(ctx, p, 3000, "RPUSH", "list", member)
+	return func(nth int) *caller { return kinds[nth%len(kinds)](0) }, err
 }
 
 // idleConnections logs in and sends nothing more.

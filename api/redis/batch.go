@@ -160,7 +160,7 @@ func (c *conn) withReplyMemoryReserved(size int, send func()) {
 		return
 	}
 	t, app := &c.transport, c.app
-	if app == nil || !t.writeBy.IsZero() {
+	if app == nil || t.isOverBudget() {
 		send()
 		return
 	}
@@ -220,6 +220,7 @@ func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 		c.sendReply(r, keyspace.Reply{}, err)
 	case c.keyspace == nil && r.command.flags&beforeAuth == 0: // revoked earlier in the batch
 		c.sendReply(r, keyspace.Reply{}, errNoAuth)
+	case c.transport.checkWritable() != nil: // a transaction would hold its replies during thousands more
 	default:
 		r.prepared = replies
 		began := time.Now()
@@ -237,13 +238,19 @@ func (c *conn) runConnectionCommand(r request) (keyspace.Reply, error) {
 	return r.command.run(c, r)
 }
 
+// buildReport waits for its slots, unless its transaction holds replies beyond the budget. It then needs free ones.
 func (c *conn) buildReport(r request) (keyspace.Reply, error) {
-	releaseProcessor, err := c.keyspace.AcquireProcessor(c.requestContext())
+	ctx, cancel := context.WithCancel(c.requestContext())
+	defer cancel()
+	if c.transport.isOverBudget() {
+		cancel()
+	}
+	releaseProcessor, err := c.keyspace.AcquireProcessor(ctx)
 	if err != nil {
 		return keyspace.Reply{}, err
 	}
 	defer releaseProcessor()
-	releaseSlot, err := c.server.reportSlots.Acquire(c.requestContext(), c.app.name)
+	releaseSlot, err := c.server.reportSlots.Acquire(ctx, c.app.name)
 	if err != nil {
 		return keyspace.Reply{}, err
 	}

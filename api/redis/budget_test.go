@@ -102,11 +102,10 @@ func TestOversizedCommand_IsSkippedAndReported(t *testing.T) {
 
 // requestHugeReply requests 20 MB, more than the socket buffers take, and waits for the first byte.
 func (w *wire) requestHugeReply() (want string) {
-	value := strings.Repeat("x", 20_000)
-	w.do("HSET", "h", "f", value)
-	w.send("HMGET h" + strings.Repeat(" f", 1000) + "\r\n")
+	read, want := w.hugeRead()
+	w.send(read + "\r\n")
 	w.replies.Peek(1)
-	return "[" + strings.Repeat(` "`+value+`"`, 1000)[1:] + "]"
+	return want
 }
 
 func TestSlowReader_DelaysNoOtherClient(t *testing.T) {
@@ -138,6 +137,46 @@ func TestSlowReaders_AreClosedAtOnceFarOverBudget(t *testing.T) {
 	h.open().await("…connected_clients:2…", "INFO clients")
 	h.wantExceeded("shop", "replies", 1)
 	first.expect(want)
+}
+
+// hugeRead stores a value, and returns a command whose reply exceeds smallBudget.
+func (w *wire) hugeRead() (command, want string) {
+	value := strings.Repeat("x", 20_000)
+	w.do("HSET", "h", "f", value)
+	return "HMGET h" + strings.Repeat(" f", 1000), "[" + strings.Repeat(` "`+value+`"`, 1000)[1:] + "]"
+}
+
+func noRequestTimeout(c *redis.Config) { c.RequestTimeout = time.Hour }
+
+func TestReports_DoNotWaitWithRepliesOverBudget(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget, noWriteTimeout, noRequestTimeout)
+	w := h.open()
+	read, want := w.hugeRead()
+	wantReport := func(prefix string) {
+		t.Helper()
+		w.play("+QUEUED", "MULTI", "INFO", read)
+		if got := w.line("EXEC"); !strings.HasPrefix(got, "["+prefix) || !strings.HasSuffix(got, want+"]") {
+			t.Errorf("got %.100s, want %s and the values", got, prefix)
+		}
+	}
+	wantReport(`"# Server`)
+	h.server.HoldReportSlot(t, "shop")
+	wantReport("-LOADING")
+}
+
+func TestTransaction_SkipsConnectionCommandsAfterWriteDeadline(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget, noWriteTimeout)
+	h.open().requestHugeReply()
+	w, observer := h.open(), h.open()
+	read, _ := w.hugeRead()
+	w.play("+QUEUED", "MULTI", read, "ECHO unread")
+	w.send("EXEC\r\n")
+	observer.await("…connected_clients:2…", "INFO clients")
+	if stats := observer.line("INFO commandstats"); strings.Contains(stats, "cmdstat_echo") {
+		t.Errorf("ECHO has run for a closed connection: %s", stats)
+	}
 }
 
 func TestSlowSubscriber_IsClosedAlone(t *testing.T) {

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"context"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -37,10 +38,20 @@ func (c *conn) chargeOutput(bytes int) {
 	c.written += bytes
 }
 
-// awaitIOTurn rejects nothing. It returns early if the connection closes, which fails the next write.
+// awaitIOTurn rejects nothing. It returns early if the connection closes, or the time for replies beyond the budget
+// ends. Either fails the next write.
 func (c *conn) awaitIOTurn() {
 	c.written = 0
-	if c.app != nil {
-		_ = c.server.ioTurns.Take(c.transport.raw.Context(), c.app.name, c.server.yield)
+	if c.app == nil {
+		return
 	}
+	ctx := c.transport.raw.Context()
+	if c.transport.isOverBudget() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		timer := time.AfterFunc(time.Until(c.transport.writeBy), cancel) // Take would give up long before a deadline
+		defer timer.Stop()
+	}
+	_ = c.server.ioTurns.Take(ctx, c.app.name, c.server.yield)
 }

@@ -34,7 +34,7 @@ type transport struct {
 	socket       net.Conn // raw, or TLS over it
 	account      *memoryAccount
 	writeTimeout time.Duration
-	writeBy      time.Time // replaces writeTimeout if set
+	writeBy      time.Time // replaces writeTimeout while the replies exceed the budget; otherwise zero
 
 	ahead             [][]byte // received, but not parsed yet
 	streaming         bool     // the last read filled its buffer
@@ -116,6 +116,17 @@ func (t *transport) read(p []byte, deadline time.Time) int {
 		return t.consumeReadAheadBuffer(p)
 	}
 	return t.readSocket(p, deadline)
+}
+
+// isOverBudget reports whether the replies that are being sent could not be charged.
+func (t *transport) isOverBudget() bool { return !t.writeBy.IsZero() }
+
+// checkWritable returns the error of an earlier write. Once writeBy has passed, it fails like a write.
+func (t *transport) checkWritable() error {
+	if t.writeErr == nil && t.isOverBudget() && !time.Now().Before(t.writeBy) {
+		t.writeErr = os.ErrDeadlineExceeded
+	}
+	return t.writeErr
 }
 
 // Write implements io.Writer. Its first error is final.

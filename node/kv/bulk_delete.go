@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -11,18 +12,19 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 )
 
-// deleteInBatches runs a deletion that was too large for one transaction in several, because session libraries clear
-// their store with one command. For any other transaction it returns the rejection.
-func (c *connKeyspace) deleteInBatches(
-	ctx context.Context, t contract.Transaction, rejection fsm.TxOutcome,
-) fsm.TxOutcome {
-	switch {
-	case isFlushDBOrFlushAll(t):
+// needsBulkDeletion reports whether t is a deletion that err has rejected as too large for one transaction.
+func needsBulkDeletion(t contract.Transaction, err error) bool {
+	isTooLarge := errors.Is(err, fsm.ErrFlushTooLarge) || errors.Is(err, fsm.ErrTooMuchWork)
+	return isTooLarge && (isFlushDBOrFlushAll(t) || isLargeDel(t))
+}
+
+// deleteInBatches runs such a deletion in several transactions, because session libraries clear their store with one
+// command.
+func (c *connKeyspace) deleteInBatches(ctx context.Context, t contract.Transaction) fsm.TxOutcome {
+	if isFlushDBOrFlushAll(t) {
 		return c.flushDBInBatches(ctx, t)
-	case isLargeDel(t):
-		return c.delInBatches(ctx, t.Commands[0])
 	}
-	return rejection
+	return c.delInBatches(ctx, t.Commands[0])
 }
 
 // keysPerDel is the number of keys that one step of a large DEL removes: about 5 ms of work if they are sessions.

@@ -55,6 +55,18 @@ func (r *dryRunner) run(ctx context.Context, tx *fsmpb.Transaction, nowMS int64)
 	return d
 }
 
+// runWithoutWaiting is run, but gives up on a transaction that needs another slot than the current one.
+func (r *dryRunner) runWithoutWaiting(ctx context.Context, tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
+	if r.release == nil || mayBeLogout(tx) != r.logouts {
+		return fsm.DryRunResult{Unfinished: true}
+	}
+	d := r.runQuick(ctx, tx, nowMS)
+	if d.Rewrite != nil {
+		r.app.deferRewrite(&d)
+	}
+	return d
+}
+
 func failedDryRun(err error) fsm.DryRunResult {
 	return fsm.DryRunResult{Outcome: failedOutcomes(err, 1)[0]}
 }

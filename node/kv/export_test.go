@@ -91,3 +91,10 @@ func FailWaitsForReservations(k contract.Keyspace) {
 func NewConnection(k contract.Keyspace) contract.Keyspace {
 	return &connKeyspace{authenticatedApp: k.(*connKeyspace).authenticatedApp}
 }
+
+// ExhaustReplyBudget reserves an application's whole share at k's node.
+func ExhaustReplyBudget(k contract.Keyspace, application string) {
+	for ok := true; ok; {
+		_, ok = k.(*connKeyspace).service.replyBudget.tryReserve(application, 1<<20)
+	}
+}

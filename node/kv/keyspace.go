@@ -38,13 +38,14 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction
 	ctx, cancel := context.WithTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
 	outcomes := c.execRetryingOnProfileChange(ctx, pipeline)
+	c.updateOwners(ctx, outcomes)
 	results := make([]contract.TransactionResult, len(outcomes))
 	for i, out := range outcomes {
-		if errors.Is(out.Err, fsm.ErrFlushTooLarge) || errors.Is(out.Err, fsm.ErrTooMuchWork) {
-			out = c.deleteInBatches(context.WithoutCancel(ctx), pipeline[i], out)
-		}
-		for _, key := range out.Unparsed {
-			c.updateOwner(ctx, key)
+		if needsBulkDeletion(pipeline[i], out.Err) {
+			if hasLargeReplies(outcomes[:i]) { // the deletion has had no effect, and is the last of its batch
+				return results[:i]
+			}
+			out = c.deleteInBatches(context.WithoutCancel(ctx), pipeline[i])
 		}
 		c.rememberSessionsRead(out.Loaded)
 		c.reportTransactionIncidents(pipeline[i], out)
@@ -129,7 +130,7 @@ func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.T
 		}
 		outcomes, next, work = k.runLocally(ctx, batch, nowMS)
 	}
-	if next == stepReturn {
+	if next == stepReturn || hasLargeReplies(outcomes) {
 		return outcomes
 	}
 	return append(outcomes, k.submitUntilDecided(ctx, batch[len(outcomes):], work)...)
@@ -193,15 +194,26 @@ func (k *authenticatedApp) runLocally(
 	runner := dryRunner{app: k}
 	defer runner.releaseSlot()
 	var work keyspace.Work
+	replyBytes := 0
 	for _, tx := range batch {
-		d := runner.run(ctx, tx, nowMS)
+		run := runner.run
+		if replyBytes > smallReplyBytes {
+			run = runner.runWithoutWaiting
+		}
+		d := run(ctx, tx, nowMS)
+		if d.Unfinished {
+			break
+		}
 		if session.CodeOf(d.Err) == session.CodeOverloaded {
 			return append(outcomes, d.Outcome), stepReturn, 0
 		}
 		if s.needsReplication(d) || !k.queueTouches(d) {
 			return outcomes, stepSubmit, d.Work
 		}
-		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
+		outcomes = append(outcomes, d.Outcome)
+		replyBytes += sizeOfReplies(d.Outcome)
+		work += d.Work
+		if work > fsm.MaxPipelineWork {
 			break
 		}
 	}
@@ -230,6 +242,10 @@ func (k *authenticatedApp) submitTransactions(
 		outcomes = append(outcomes, fsm.TxOutcomeFromProto(out))
 	}
 	next = result.GetTicket()
+	if next != 0 && hasLargeReplies(outcomes) {
+		k.abandonReservation(next)
+		return outcomes, 0
+	}
 	for waiting := next != 0; waiting; index++ {
 		if s.log.WaitApplied(ctx, index) != nil {
 			k.abandonReservation(next)

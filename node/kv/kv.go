@@ -43,6 +43,8 @@ type Service struct {
 	incidents       unreplicatedIncidentCounts
 	scriptQueues    scriptQueues
 	decodeSlots     *fairqueue.Semaphore
+	ownerSlots      *fairqueue.Semaphore
+	replyBudget     *replyBudget
 	compiled        scriptCache
 	scriptClock     scriptClock
 }
@@ -53,7 +55,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
 		processors:  newProcessors(), quickSlots: newSlotPools(newQuickSlots),
-		expensiveSlots: newSlotPools(newExpensiveSlots),
+		expensiveSlots: newSlotPools(newExpensiveSlots), ownerSlots: newOwnerSlots(), replyBudget: newReplyBudget(),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

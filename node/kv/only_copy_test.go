@@ -28,14 +28,17 @@ func newServerWithApplication(t *testing.T) (*nodetest.Server, contract.Keyspace
 	return s, k
 }
 
-// execCommands runs a transaction whose commands are separated by semicolons.
 func execCommands(ctx context.Context, k contract.Keyspace, commands string) contract.TransactionResult {
-	var tx contract.Transaction
+	return k.Exec(ctx, []contract.Transaction{parseTransaction(commands)})[0]
+}
+
+// parseTransaction takes commands that are separated by semicolons.
+func parseTransaction(commands string) (tx contract.Transaction) {
 	for command := range strings.SplitSeq(commands, ";") {
 		words := strings.Fields(command)
 		tx.Commands = append(tx.Commands, contract.Command{Name: words[0], Args: words[1:]})
 	}
-	return k.Exec(ctx, []contract.Transaction{tx})[0]
+	return tx
 }
 
 // execSlowly runs a transaction whose commit outlasts nodetest's request timeout of a minute. The keys list, set, zset

@@ -22,7 +22,7 @@ const (
 // so an application that filled its part of every pool would leave apply a fraction of a processor.
 //
 // A script or an encoding can decode. To avoid a deadlock, a request therefore acquires in this order: a slot for
-// scripts or expensive commands, a processor, a slot for decoding or reports.
+// scripts, expensive commands or owners, a processor, a slot for decoding or reports.
 func newProcessors() *fairqueue.Semaphore {
 	slots := max(1, runtime.GOMAXPROCS(0)/2)
 	return fairqueue.NewFlowLimit(slots, "long computations of this application").WithTimeSlices()

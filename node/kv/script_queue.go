@@ -200,7 +200,11 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 		return nil, ticket
 	}
 	if bytes <= 2*maxBatchBytes { // a larger batch holds its slot until committed, to bound memory
-		release()
+		releaseBytes, fitsBudget := k.service.replyBudget.tryReserve(k.name, bytes)
+		defer releaseBytes()
+		if fitsBudget {
+			release()
+		}
 	}
 	// the batch serves several clients, so no single one may cancel it
 	ctx, cancel := k.service.core.WithTimeout(context.WithoutCancel(jobs[0].call.ctx))
