@@ -647,7 +647,7 @@ func TestHasher_SlotRestsOnlyOnBusyNode(t *testing.T) {
 			}
 			synctest.Wait() // for the decoy's slot
 			h.BeforeHash(func() { time.Sleep(hashTime) })
-			h.SetPause(func() { time.Sleep(pass) })
+			h.SetYield(func() { time.Sleep(pass) })
 			began := time.Now()
 			for range 2 {
 				if _, err := h.Hash(t.Context(), "password"); err != nil {

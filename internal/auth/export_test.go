@@ -39,5 +39,5 @@ func (h *Hasher) BeforeHash(f func()) {
 	}
 }
 
-// SetPause replaces fairqueue.Pause.
-func (h *Hasher) SetPause(pause func()) { h.pause = pause }
+// SetYield replaces runtime.Gosched.
+func (h *Hasher) SetYield(yield func()) { h.yield = yield }

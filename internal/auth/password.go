@@ -60,7 +60,7 @@ type Hasher struct {
 	waiting      atomic.Int64
 	maxWaiting   int64
 	decoy        string
-	pause        func() // fairqueue.Pause
+	yield        func() // runtime.Gosched
 	// argon2.IDKey
 	derive func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte
 }
@@ -100,7 +100,7 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		slots:        make(chan struct{}, c.Concurrent),
 		unknownSlots: make(chan struct{}, max(1, c.Concurrent-1)),
 		maxWaiting:   int64(c.Waiting),
-		pause:        fairqueue.Pause,
+		yield:        runtime.Gosched,
 		derive:       argon2.IDKey,
 	}
 	var err error
@@ -202,6 +202,9 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
+// maxRest limits the rest of a slot after a hash that was slow because the node is busy.
+const maxRest = 200 * time.Millisecond
+
 // compute returns once it has the hash. On a busy node its slot then rests for as long as the hash took, because hashes
 // can otherwise occupy every processor.
 func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Argon2Params) ([]byte, error) {
@@ -212,7 +215,7 @@ func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Ar
 	began := time.Now()
 	defer func() {
 		go func() {
-			fairqueue.Rest(time.Since(began), h.pause)
+			fairqueue.YieldWhileBusy(min(time.Since(began), maxRest), h.yield)
 			release()
 		}()
 	}()

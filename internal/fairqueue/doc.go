@@ -11,5 +11,5 @@
 //
 // Queue is the data structure, for owners with their own scheduling. Semaphore limits concurrent work with it.
 // RecentAttempts and AuthenticatedSubnets assign flows to subnets. RejectionPacer bounds the time that a node spends on
-// rejecting. Turns and time slices make up for the priorities that Go's scheduler lacks; both give way with Rest.
+// rejecting. Turns, time slices and YieldWhileBusy make up for the priorities that Go's scheduler lacks.
 package fairqueue
