@@ -168,10 +168,13 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 	verdict, err := pw.chain.Authenticate(ctx, c.User, user.PasswordHash, c.Password)
 	isOfProvider := err == nil && user.Pin != session.Pin{} // a directory has another user of this name
 	wrong := session.CodeOf(err) == session.CodeUnauthenticated || isOfProvider
+	isLocal := user.PasswordHash != "" || len(pw.authenticators) == 0
 	switch {
 	case wrong, err == nil && user.Disabled:
 		pw.reportFailure(c, pw.failureReason(user, wrong))
 		return PasswordResult{}, contract.ErrWrongCredentials()
+	case ctx.Err() != nil && isLocal && !verdict.Checked: // it has only waited for a hash slot
+		pw.throttle.refundIfTimedOut(ctx, attempt)
 	case ctx.Err() != nil: // the attempt stays counted, or a client that disconnects could cause checks without limit
 	case !verdict.Checked && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):

@@ -4,12 +4,15 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"net/netip"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 )
 
@@ -75,14 +78,48 @@ func (th *Throttle) takeAttempt(ctx context.Context, c PasswordCheck) (*fsmpb.At
 		PerUser: userAttemptLimit(t).Proto(), PerAddress: addressAttemptLimit(t).Proto(),
 		PerAccount: accountAttemptLimit(t).Proto(),
 	}
-	result, index, err := th.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
-	if err != nil {
-		return nil, err
+	results := make(chan takenAttempt)
+	go th.submitAttempt(ctx, take, results)
+	select {
+	case taken := <-results:
+		return taken.attempt, taken.err
+	case <-ctx.Done():
+		return nil, contract.ErrNoQuorum()
 	}
-	if err := th.log.WaitApplied(ctx, index); err != nil {
-		return nil, contract.AsError("read user", err)
+}
+
+// lateAttemptWait is how long after its request an attempt can commit and still be refunded. It covers an election.
+const lateAttemptWait = 10 * time.Second
+
+type takenAttempt struct {
+	attempt *fsmpb.Attempt
+	err     error
+}
+
+// submitAttempt sends its result unless ctx is done. It outlives the request, to refund an attempt that commits late.
+func (th *Throttle) submitAttempt(ctx context.Context, take *fsmpb.TakeAttempt, results chan<- takenAttempt) {
+	command := &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}}
+	result, index, err := th.core.Submit(batching.WithOutcomeWait(ctx, lateAttemptWait), command)
+	taken := takenAttempt{attempt: result.GetAttempt(), err: err}
+	if err == nil {
+		if err := th.log.WaitApplied(ctx, index); err != nil {
+			th.refundIfTimedOut(ctx, taken.attempt)
+			taken = takenAttempt{err: contract.AsError("read user", err)}
+		}
 	}
-	return result.GetAttempt(), nil
+	select {
+	case results <- taken:
+	case <-ctx.Done():
+		th.refundIfTimedOut(ctx, taken.attempt)
+	}
+}
+
+// refundIfTimedOut is Refund for a password that was compared with nothing because ctx has ended. If the client has
+// left instead, the attempt stays counted, or that client could cause writes without limit.
+func (th *Throttle) refundIfTimedOut(ctx context.Context, attempt *fsmpb.Attempt) {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		th.Refund(ctx, attempt)
+	}
 }
 
 // Refund removes an attempt from the login throttle's count, because the password was not checked, or was correct but
