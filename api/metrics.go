@@ -119,7 +119,7 @@ func connectionMetrics(connections *connlimit.Limiter) []prometheus.Collector {
 		}, func() float64 { return float64(connections.Stats().Evicted) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_http_connections_rejected_total",
-			Help: "New connections rejected because a limit was reached and all others were in use.",
+			Help: "New connections rejected at a limit with all others in use, or for their subnet's abandoned requests.",
 		}, func() float64 { return float64(connections.Stats().Rejected) }),
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -146,6 +147,8 @@ func (rt *router) writeError(c echo.Context, requestID string, err error) sessio
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 	switch m := rt.mounted[c.Path()]; {
+	case errors.Is(c.Request().Context().Err(), context.Canceled) && errors.Is(err, fairqueue.ErrShed):
+		err = c.NoContent(status) // a client that leaves gives up its turn, and must not get a page rendered without one
 	case m != nil:
 		err = rt.writeProtocolError(c, m, status, public, err)
 	case forwarded:

@@ -20,6 +20,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -405,5 +406,27 @@ func TestEncodingSlot_EndsBeforeResponseIsWritten(t *testing.T) {
 	h.server.Handler(false).ServeHTTP(w, r)
 	if got, want := strings.Join(steps, " "), "acquire release write"; got != want || w.Code != http.StatusOK {
 		t.Errorf("got %q and status %d, want %q", got, w.Code, want)
+	}
+}
+
+func TestTurns_ClientThatHasLeftGetsOnlyStatus(t *testing.T) {
+	t.Parallel()
+	for _, leaves := range []bool{false, true} {
+		h := newProxiedFixture(t, func(*api.Config) {})
+		ctx, cancel := context.WithCancel(t.Context())
+		h.service.SetHook(func(context.Context, string, contract.Call) error {
+			if leaves {
+				cancel()
+			}
+			return fairqueue.ErrOverloaded("requests")
+		})
+		w := httptest.NewRecorder()
+		r := httptest.NewRequestWithContext(ctx, "POST", "/v1/sessions", strings.NewReader(`{"user":"a","password":"b"}`))
+		r.Header.Set("Content-Type", "application/json")
+		h.server.Handler(false).ServeHTTP(w, r)
+		cancel()
+		if isEmpty := w.Body.Len() == 0; w.Code != http.StatusServiceUnavailable || isEmpty != leaves {
+			t.Errorf("the client leaves: %t; got %d with the body %q", leaves, w.Code, w.Body)
+		}
 	}
 }

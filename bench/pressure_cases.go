@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,7 @@ func pressureCases() []pressureCase {
 		{name: "nested-logins", connections: overloadConnections, noControl: true, prepare: nestedLogins},
 		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
 		{name: "unknown-keys", connections: 300, noControl: true, prepare: unknownKeys},
+		{name: "abandoned-requests", connections: 1000, noControl: true, prepare: abandonedRequests},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
 	}
@@ -317,6 +319,18 @@ func unknownKeys(ctx context.Context, p *target) (callerFactory, error) {
 			return encodeRequest("GET", host, forwardauth.Path, key.Reveal(), "")
 		})
 	}, err
+}
+
+// abandonedRequests sends each request on a new connection, which it resets without waiting for the response.
+func abandonedRequests(_ context.Context, p *target) (callerFactory, error) {
+	return func(nth int) *caller {
+		c := httpCaller(p, nth, func(host string, _ int) []byte { return encodeRequest("GET", host, "/v1/sessions", "", "") })
+		c.read = func(*bufio.Reader) (outcome, error) {
+			_ = c.conn.(*net.TCPConn).SetLinger(0) // TIME_WAIT would use up the caller's ports
+			return rejected, net.ErrClosed
+		}
+		return c
+	}, nil
 }
 
 // unfinishedBodies starts logins and withholds their last byte.

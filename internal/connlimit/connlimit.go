@@ -69,6 +69,8 @@ type Limiter struct {
 	open     atomic.Int64 // changed under mu
 
 	longTurns, shortTurns *turnPools
+	penaltyTurns          *turnPools
+	abandoned             abandonedRequests
 	forwardedSlots        *fairqueue.Semaphore // by the allocation of a proxy's client
 	signingSlots          *fairqueue.Semaphore
 	recentConnections     recentConnections
@@ -96,6 +98,7 @@ func New(limits Limits) *Limiter {
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
 		longTurns:    newTurnPools(fairqueue.TurnsConfig{PerSlice: longTurnsPerSlice}),
 		shortTurns:   newTurnPools(fairqueue.TurnsConfig{PerSlice: shortTurnsPerSlice, MaxCost: shortCost}),
+		penaltyTurns: newTurnPools(fairqueue.TurnsConfig{PerSlice: penaltyTurnsPerSlice}),
 		signingSlots: newSigningSlots(), forwardedSlots: newForwardedSlots(), forwarded: newForwardedRequests(),
 	}
 }
@@ -104,7 +107,7 @@ func New(limits Limits) *Limiter {
 type Stats struct {
 	Open     int
 	Evicted  uint64 // idle connections closed to admit new ones
-	Rejected uint64 // new connections closed because all others were in use, or by a Backlog
+	Rejected uint64 // new connections closed because all others were in use, for abandoned requests, or by a Backlog
 }
 
 // Stats returns the current statistics.
@@ -148,6 +151,7 @@ type Conn struct {
 	inUse, pinned atomic.Bool
 	established   atomic.Bool // it has been in use or pinned
 	hasRequests   atomic.Bool // BeginRequest has been called
+	owesResponse  atomic.Bool // between BeginRequest and the next write
 	expectsClient atomic.Bool // between ExpectClient and SetClient
 
 	received  atomic.Int64 // bytes since the connection was last in use; see Limits.IdleBytes
@@ -244,6 +248,8 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 		subnet = list.New()
 	}
 	switch {
+	case !c.isProxy() && !lim.abandoned.admits(c.key.Load().subnet):
+		return nil, false
 	case !c.isProxy() && subnet.Len() >= lim.limits.PerSubnet:
 		if victim = lim.chooseVictimLocked(subnet); victim == nil {
 			return nil, false
@@ -452,7 +458,12 @@ func (c *Conn) Write(p []byte) (int, error) {
 		c.stalledAt.Store(int64(time.Since(c.limiter.started) + limit))
 		defer c.stalledAt.Store(0)
 	}
-	return c.Conn.Write(p)
+	beginsResponse := c.owesResponse.Swap(false)
+	n, err := c.Conn.Write(p)
+	if beginsResponse && c.hasClientLeft(err) {
+		c.countAbandoned()
+	}
+	return n, err
 }
 
 // hasPassed reports whether a time in the format of Conn.stalledAt is set, and not after now.

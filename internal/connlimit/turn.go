@@ -13,8 +13,9 @@ import (
 // The turns in a time slice; see fairqueue.TurnsConfig. A key exchange takes up to a millisecond and a short request a
 // tenth of that, so either kind keeps other goroutines waiting for at most about 15 ms.
 const (
-	longTurnsPerSlice  = 16
-	shortTurnsPerSlice = 128
+	longTurnsPerSlice    = 16
+	shortTurnsPerSlice   = 128
+	penaltyTurnsPerSlice = 2 // a connection with its request and its end; see abandoned.go
 )
 
 const (
@@ -74,6 +75,11 @@ func (k subnetKey) flow() string {
 // the earlier bytes of the same request.
 func (c *Conn) awaitTurnForInput(earlier int64, n int) error {
 	lim := c.limiter
+	if isFirstInput := earlier == 0 && !c.established.Load(); isFirstInput {
+		if err := c.awaitPenalty(); err != nil {
+			return err
+		}
+	}
 	var turns *turnPools
 	inHandshake := lim.limits.TLS && !c.established.Load()
 	switch {
@@ -92,12 +98,22 @@ func (c *Conn) awaitTurnForInput(earlier int64, n int) error {
 	return c.awaitTurnForHeader(turns)
 }
 
+// hasClientLeft takes the error of a read or write.
+func (c *Conn) hasClientLeft(err error) bool {
+	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil
+}
+
 // paceDisconnect waits for a turn if err says that the client of a crowded port has left. A client can close thousands
 // of connections at once, and the failure of each request costs as much as a short request.
 func (c *Conn) paceDisconnect(err error) {
-	hasLeft := err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil
+	if !c.hasClientLeft(err) {
+		return
+	}
+	if wasOwed := c.owesResponse.Swap(false); wasOwed {
+		c.countAbandoned()
+	}
 	sharesFlow := c.isProxy() || c.pinned.Load() // with requests that would wait behind the disconnects
-	if hasLeft && !sharesFlow && c.limiter.open.Load() > crowd {
+	if !sharesFlow && c.limiter.open.Load() > crowd {
 		c.AwaitRequestTurn()
 	}
 }
@@ -124,6 +140,7 @@ func (c *Conn) AwaitRequestTurn() { _ = c.awaitTurn(c.limiter.shortTurns) }
 // BeginRequest is SetInUse(true) for a protocol whose connections are idle between requests. A pipelined request first
 // waits for a turn, because its connection would otherwise compute without ever waiting for the client.
 func (c *Conn) BeginRequest() {
+	c.watchForAbandonment()
 	c.hasRequests.Store(true)
 	if pipelined := c.received.Load() == 0; pipelined {
 		_ = c.awaitTurnForHeader(c.limiter.shortTurns) // a closed connection fails the request
