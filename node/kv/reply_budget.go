@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
-// The Redis server can charge replies to their connection only once Exec has returned them, and a short command can have
+// The Redis server charges replies to their connection only once Exec has returned them, and a short command can have
 // a reply of megabytes. So Exec does not wait while it holds large replies. It returns them, and leaves the rest of the
 // pipeline to the next call. A wait that must precede the reply needs room in the replyBudget.
 
