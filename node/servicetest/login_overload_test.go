@@ -181,18 +181,16 @@ func TestThrottle_CountsCheckThatClientAborts(t *testing.T) {
 }
 
 // All of a user's attempts commit after their requests have ended.
-func TestThrottle_RefundsLateAttemptUnlessClientHasLeft(t *testing.T) {
+func TestThrottle_RefundsLateAttemptUnlessClientLeavesAtOnce(t *testing.T) {
 	t.Parallel()
-	for _, clientLeaves := range []bool{false, true} {
+	for clientTimeout, want := range map[time.Duration]bool{time.Millisecond: true, time.Second: false, time.Hour: false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := nodetest.New(t, nodetest.Options{AdminPassword: password("admin")})
 			login := session.Login{User: "admin", Password: password("admin")}
 			s.Log.SetCommitTime(3 * time.Second)
 			for range auth.DefaultLoginThrottle().PerUser {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				if clientLeaves {
-					time.AfterFunc(time.Millisecond, cancel)
-				}
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				time.AfterFunc(clientTimeout, cancel)
 				if _, err := s.Login(ctx, contract.Call{}, login); session.CodeOf(err) != session.CodeNoQuorum {
 					t.Errorf("got %v, want no_quorum", err)
 				}
@@ -201,8 +199,8 @@ func TestThrottle_RefundsLateAttemptUnlessClientHasLeft(t *testing.T) {
 			}
 			s.Log.SetCommitTime(0)
 			_, err := s.Login(t.Context(), contract.Call{}, login)
-			if isThrottled := session.CodeOf(err) == session.CodeThrottled; isThrottled != clientLeaves {
-				t.Errorf("the client leaves: %t; the next login got %v", clientLeaves, err)
+			if isThrottled := session.CodeOf(err) == session.CodeThrottled; isThrottled != want {
+				t.Errorf("with a client timeout of %v, the next login got %v", clientTimeout, err)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -165,6 +166,7 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 		return PasswordResult{}, err
 	}
 	user, _ := Account(pw.fsm, c.User)
+	began := time.Now()
 	verdict, err := pw.chain.Authenticate(ctx, c.User, user.PasswordHash, c.Password)
 	isOfProvider := err == nil && user.Pin != session.Pin{} // a directory has another user of this name
 	wrong := session.CodeOf(err) == session.CodeUnauthenticated || isOfProvider
@@ -173,8 +175,8 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 	case wrong, err == nil && user.Disabled:
 		pw.reportFailure(c, pw.failureReason(user, wrong))
 		return PasswordResult{}, contract.ErrWrongCredentials()
-	case ctx.Err() != nil && isLocal && !verdict.Checked: // it has only waited for a hash slot
-		pw.throttle.refundIfTimedOut(ctx, attempt)
+	case isLocal && !verdict.Checked && hasTimedOut(ctx, began): // it has only waited for a hash slot
+		pw.throttle.Refund(ctx, attempt)
 	case ctx.Err() != nil: // the attempt stays counted, or a client that disconnects could cause checks without limit
 	case !verdict.Checked && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):

@@ -78,48 +78,61 @@ func (th *Throttle) takeAttempt(ctx context.Context, c PasswordCheck) (*fsmpb.At
 		PerUser: userAttemptLimit(t).Proto(), PerAddress: addressAttemptLimit(t).Proto(),
 		PerAccount: accountAttemptLimit(t).Proto(),
 	}
-	results := make(chan takenAttempt)
-	go th.submitAttempt(ctx, take, results)
-	select {
-	case taken := <-results:
-		return taken.attempt, taken.err
-	case <-ctx.Done():
-		return nil, contract.ErrNoQuorum()
+	began := time.Now()
+	taken := th.submitAttempt(ctx, take)
+	if taken.err != nil {
+		return nil, taken.err
 	}
+	if err := th.log.WaitApplied(ctx, taken.index); err != nil {
+		if hasTimedOut(ctx, began) {
+			th.Refund(ctx, taken.attempt)
+		}
+		return nil, contract.AsError("read user", err)
+	}
+	return taken.attempt, nil
 }
 
-// lateAttemptWait is how long after its request an attempt can commit and still be refunded. It covers an election.
-const lateAttemptWait = 10 * time.Second
+const (
+	// lateAttemptWait is how long after its request an attempt can commit and still be refunded. It covers an election.
+	lateAttemptWait = 10 * time.Second
+	// minClientTimeout is the wait after which a disconnect counts as a timeout. If an earlier one were refunded, a client
+	// could cause writes without limit.
+	minClientTimeout = time.Second
+)
+
+// hasTimedOut reports whether a wait has ended because the node was too slow. An attempt whose password is still
+// unchecked is then refunded.
+func hasTimedOut(ctx context.Context, began time.Time) bool {
+	return errors.Is(ctx.Err(), context.DeadlineExceeded) || time.Since(began) >= minClientTimeout
+}
 
 type takenAttempt struct {
 	attempt *fsmpb.Attempt
+	index   uint64
 	err     error
 }
 
-// submitAttempt sends its result unless ctx is done. It outlives the request, to refund an attempt that commits late.
-func (th *Throttle) submitAttempt(ctx context.Context, take *fsmpb.TakeAttempt, results chan<- takenAttempt) {
-	command := &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}}
-	result, index, err := th.core.Submit(batching.WithOutcomeWait(ctx, lateAttemptWait), command)
-	taken := takenAttempt{attempt: result.GetAttempt(), err: err}
-	if err == nil {
-		if err := th.log.WaitApplied(ctx, index); err != nil {
-			th.refundIfTimedOut(ctx, taken.attempt)
-			taken = takenAttempt{err: contract.AsError("read user", err)}
-		}
-	}
+// submitAttempt returns when ctx is done at the latest. After a timeout, it refunds an attempt that commits late.
+func (th *Throttle) submitAttempt(ctx context.Context, take *fsmpb.TakeAttempt) takenAttempt {
+	began := time.Now()
+	results := make(chan takenAttempt, 1)
+	go func() {
+		command := &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}}
+		result, index, err := th.core.Submit(batching.WithOutcomeWait(ctx, lateAttemptWait), command)
+		results <- takenAttempt{attempt: result.GetAttempt(), index: index, err: err}
+	}()
 	select {
-	case results <- taken:
+	case taken := <-results:
+		return taken
 	case <-ctx.Done():
-		th.refundIfTimedOut(ctx, taken.attempt)
 	}
-}
-
-// refundIfTimedOut is Refund for a password that was compared with nothing because ctx has ended. If the client has
-// left instead, the attempt stays counted, or that client could cause writes without limit.
-func (th *Throttle) refundIfTimedOut(ctx context.Context, attempt *fsmpb.Attempt) {
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		th.Refund(ctx, attempt)
+	if hasTimedOut(ctx, began) {
+		go func() {
+			late := <-results
+			th.Refund(ctx, late.attempt)
+		}()
 	}
+	return takenAttempt{err: contract.ErrNoQuorum()}
 }
 
 // Refund removes an attempt from the login throttle's count, because the password was not checked, or was correct but
