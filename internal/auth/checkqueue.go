@@ -43,6 +43,8 @@ const (
 //     all, or they would fill the slots and the Hasher's queue, which has no shares.
 //  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
+//  5. No check starts with less than a quarter of its time left. Under overload, all would otherwise start just before
+//     their deadlines, and fail after their hashes.
 //
 // Only one check per user and subnet runs at a time: a pending attempt is not known to be wrong, so it must not use up
 // the login throttle's allowance. PasswordCheckQueue is safe for concurrent use.
@@ -126,17 +128,28 @@ func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 func (q *PasswordCheckQueue) Acquire(ctx context.Context, c Caller) (done func(), err error) {
 	w := newWaiter(c)
 	q.enqueue(ctx, w)
+	var tooLate <-chan time.Time
+	if deadline, limited := ctx.Deadline(); limited {
+		tooLate = time.After(time.Until(deadline) / 4 * 3)
+	}
 	select {
 	case admitted := <-w.admitted:
-		if !admitted {
-			return nil, fairqueue.ErrOverloaded("password checks")
+		if admitted {
+			return sync.OnceFunc(func() { q.release(w) }), nil
 		}
-		return sync.OnceFunc(func() { q.release(w) }), nil
+	case <-tooLate:
+		q.withdraw(w)
 	case <-ctx.Done():
-		if !q.dequeue(w) && <-w.admitted {
-			q.release(w) // admitted at the same moment
-		}
+		q.withdraw(w)
 		return nil, ctx.Err()
+	}
+	return nil, fairqueue.ErrOverloaded("password checks")
+}
+
+// withdraw ends the wait of w, which may have been admitted at the same moment.
+func (q *PasswordCheckQueue) withdraw(w *waiter) {
+	if !q.dequeue(w) && <-w.admitted {
+		q.release(w)
 	}
 }
 
@@ -203,7 +216,7 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	}
 	tier := q.tierLocked(w)
 	path, cost := q.pathLocked(w, tier), checkCost<<tier.attempts
-	// Known callers get more than the equal share that the queue's estimate assumes, and only the count limits them.
+	// Known callers get more than the equal share that the queue's estimate assumes.
 	if !w.known && !q.waiting.Admits(ctx, path, cost) {
 		q.rejectLocked(w)
 		return

@@ -251,9 +251,9 @@ func TestCheckQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if _, err := queue.Acquire(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err != context.DeadlineExceeded {
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		if _, err := queue.Acquire(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err != context.Canceled {
 			t.Fatalf("got %v", err)
 		}
 		first()
@@ -705,6 +705,38 @@ func TestHasher_UnknownNetworksLeaveOneSlot(t *testing.T) {
 			if running.Load() != want {
 				t.Errorf("after caller %d, %d hashes run, want %d", i, running.Load(), want)
 			}
+		}
+	})
+}
+
+func TestCheckQueue_OverloadFromKnownNetworkWastesNoCheck(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const callers, checkTime = 600, 100 * time.Millisecond
+		queue := auth.NewPasswordCheckQueue(1, callers)
+		var inTime, late atomic.Int64
+		var logins sync.WaitGroup
+		for i := range callers {
+			logins.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+				defer cancel()
+				done, err := queue.Acquire(ctx, auth.Caller{Address: at("192.0.2.1"), User: fmt.Sprint(i), Known: true})
+				if err != nil {
+					return
+				}
+				defer done()
+				time.Sleep(checkTime)
+				if ctx.Err() == nil {
+					inTime.Add(1)
+				} else {
+					late.Add(1)
+				}
+			})
+			time.Sleep(checkTime / 2)
+		}
+		logins.Wait()
+		if inTime.Load() < callers/2 || late.Load() > 0 {
+			t.Errorf("at twice the capacity, %d of %d checks ended in time and %d too late", inTime.Load(), callers, late.Load())
 		}
 	})
 }
