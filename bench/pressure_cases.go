@@ -197,7 +197,7 @@ func nestedValues(_ context.Context, p *target) (callerFactory, error) {
 	), nil
 }
 
-// heldReplies combines a large reply with a command that waits: for a slot, for the log, or for the parsing of a session.
+// heldReplies combines a large reply with a command that waits: for a slot, the log, or the parsing of a session.
 func heldReplies(ctx context.Context, p *target) (callerFactory, error) {
 	multi, exec := encodeCommand("MULTI"), encodeCommand("EXEC")
 	grow, take := encodeCommand("SETRANGE", "blob", 4_000_000, "x"), encodeCommand("GETDEL", "blob")

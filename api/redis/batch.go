@@ -220,7 +220,7 @@ func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 		c.sendReply(r, keyspace.Reply{}, err)
 	case c.keyspace == nil && r.command.flags&beforeAuth == 0: // revoked earlier in the batch
 		c.sendReply(r, keyspace.Reply{}, errNoAuth)
-	case c.transport.checkWritable() != nil: // a transaction would hold its replies during thousands more
+	case c.transport.checkWritable() != nil: // skip the command, so that its transaction releases its replies
 	default:
 		r.prepared = replies
 		began := time.Now()
