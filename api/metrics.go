@@ -8,10 +8,10 @@ import (
 
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -25,20 +25,12 @@ type metrics struct {
 	operations         *prometheus.CounterVec // of protocols other than REST
 	untrustedForwarded prometheus.Counter     // requests with X-Forwarded-For from an untrusted peer
 	handshakeFailures  prometheus.Counter
-	scrape             http.Handler // serves /metrics; one for all listeners, which share its limit
+	scraper            *rest.Scraper
 }
-
-// Limits of /metrics, which needs no key. A scrape holds the whole page in memory, and continues after its client has
-// left.
-const (
-	maxScrapes    = 2                // at once: a pair of Prometheus servers
-	scrapeTimeout = 10 * time.Second // Prometheus' default scrape_timeout
-)
 
 func newMetrics(s *Server) (*metrics, error) {
 	m := &metrics{
-		scrape: promhttp.HandlerFor(s.config.Gatherer,
-			promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout}),
+		scraper: rest.NewScraper(s.config.Gatherer),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_http_requests_total", Help: "Requests served, by route, method and status.",
 		}, []string{"route", "method", "status"}),

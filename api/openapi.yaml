@@ -1761,8 +1761,8 @@ paths:
       tags: [service]
       summary: Get Prometheus metrics
       description: |
-        A node serves two scrapes at once, for at most 10 seconds each, and responds to others with 503. With
-        `api.admin_listen`, `api.listen` responds with 404.
+        A node serves five scrapes a second after a burst of 20, for at most 10 seconds each. Further ones take turns by
+        client, or get 503. With `api.admin_listen`, `api.listen` responds with 404.
       security: []
       responses:
         "200":

@@ -64,7 +64,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		EventSlots: s.eventSlots, Subnets: s.authenticated,
 	}
 	if !c.AdminListener || kind != publicListener {
-		h.rest.Metrics = s.metrics.scrape
+		h.rest.Metrics = s.metrics.scraper
 	}
 	e := echo.New()
 	e.HideBanner, e.HidePort = true, true

@@ -2,7 +2,6 @@ package rest
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -52,7 +51,7 @@ type Handler struct {
 
 	Stopping      context.Context                                   // ends event streams when the listeners close
 	Ready         func(local bool) error                            // Service.Ready, or an error while the node drains
-	Metrics       http.Handler                                      // serves /metrics; nil = another listener does
+	Metrics       *Scraper                                          // serves /metrics; nil = another listener does
 	Index         *apiv1.ServiceIndex                               // the response to GET /; nil redirects to /console
 	Document      []byte                                            // openapi.yaml
 	DocumentSlots *fairqueue.Semaphore                              // for sending Document, by subnet

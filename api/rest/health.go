@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/clientnet"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Paths of the health checks.
@@ -37,29 +35,6 @@ func (h *Handler) readyz(c echo.Context, p apiv1.ReadyzParams) error {
 	}
 	return h.writeJSON(c, http.StatusOK, apiv1.Health{Status: "ready"})
 }
-
-func (h *Handler) metrics(c echo.Context) error {
-	if h.Metrics == nil {
-		return session.Errorf(session.CodeNotFound, "this node serves its metrics only at api.admin_listen")
-	}
-	page := bufferedResponse{header: c.Response().Header(), status: http.StatusOK}
-	h.Metrics.ServeHTTP(&page, c.Request())
-	if page.status == http.StatusServiceUnavailable {
-		return session.Errorf(session.CodeUnavailable, "too many scrapes are running, or this one timed out: try again")
-	}
-	return h.Budget.WriteResponse(c, page.status, page.body.Bytes())
-}
-
-// bufferedResponse buffers a response, so that a slow client cannot block the handler that produces it.
-type bufferedResponse struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-func (r *bufferedResponse) Header() http.Header         { return r.header }
-func (r *bufferedResponse) WriteHeader(status int)      { r.status = status }
-func (r *bufferedResponse) Write(b []byte) (int, error) { return r.body.Write(b) }
 
 // openAPI needs a slot, because any client can ask for the large document with a few bytes.
 func (h *Handler) openAPI(c echo.Context) error {
