@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"log/slog"
 	"strconv"
 	"testing"
 
@@ -97,4 +98,26 @@ func ExhaustReplyBudget(k contract.Keyspace, application string) {
 	for ok := true; ok; {
 		_, ok = k.(*connKeyspace).service.replyBudget.tryReserve(application, 1<<20)
 	}
+}
+
+// HoldOwnerSlots takes all slots in which k's application parses the values that apply has built.
+func HoldOwnerSlots(t *testing.T, k contract.Keyspace) (release func()) {
+	c := k.(*connKeyspace)
+	done, cancel := context.WithCancel(t.Context())
+	cancel()
+	held, release := context.WithCancel(context.Background())
+	for {
+		releaseSlot, err := c.service.ownerSlots.Acquire(done, c.name)
+		if err != nil {
+			return release
+		}
+		context.AfterFunc(held, releaseSlot)
+	}
+}
+
+// ShrinkOwnerBacklog sets the size and the logger of the empty backlog of k's node.
+func ShrinkOwnerBacklog(k contract.Keyspace, bytes int, logger *slog.Logger) {
+	backlog := k.(*connKeyspace).service.ownerBacklog
+	backlog.free = bytes
+	backlog.logger = logger
 }

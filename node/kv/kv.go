@@ -44,6 +44,7 @@ type Service struct {
 	scriptQueues    scriptQueues
 	decodeSlots     *fairqueue.Semaphore
 	ownerSlots      *fairqueue.Semaphore
+	ownerBacklog    *ownerBacklog
 	replyBudget     *replyBudget
 	compiled        scriptCache
 	scriptClock     scriptClock
@@ -56,11 +57,15 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
 		processors:  newProcessors(), quickSlots: newSlotPools(newQuickSlots),
 		expensiveSlots: newSlotPools(newExpensiveSlots), ownerSlots: newOwnerSlots(), replyBudget: newReplyBudget(),
+		ownerBacklog: newOwnerBacklog(c.Logger),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},
 	}
 }
+
+// Close stops the work that continues after replies, and waits for it.
+func (s *Service) Close() { s.ownerBacklog.close() }
 
 // OpenKeyspace returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
 // client's address as the log encodes it.

@@ -36,8 +36,11 @@ func (s *Services) Flush(ctx context.Context) {
 	s.passwords.Flush(ctx)
 }
 
-// Close closes the authenticators. No request may be in flight.
-func (s *Services) Close() { s.passwords.Close() }
+// Close stops background work and closes the authenticators. No request may be in flight.
+func (s *Services) Close() {
+	s.kv.Close()
+	s.passwords.Close()
+}
 
 // Collectors returns the metrics of all services and of the state machine.
 func (s *Services) Collectors() []prometheus.Collector { return s.collectors }

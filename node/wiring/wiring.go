@@ -99,6 +99,7 @@ type Services struct {
 	core       *core.Core
 	sealing    *sealing.Keyring
 	passwords  *authn.Passwords
+	kv         *kv.Service
 	collectors []prometheus.Collector
 	logger     *slog.Logger
 }
@@ -138,8 +139,9 @@ func New(c Config) *Services {
 		PasswordRules: c.PasswordRules, SetupPage: c.SetupPage,
 		Owner: c.Owner, Random: c.Random, Logger: c.Logger,
 	})
+	s.kv = newKV(c, base, authorizer)
 	s.ApplicationService = apps.New(apps.Config{
-		Core: base, FSM: c.FSM, Log: c.Log, KV: newKV(c, base, authorizer),
+		Core: base, FSM: c.FSM, Log: c.Log, KV: s.kv,
 		Authorizer: authorizer, Sessions: s.Sessions, Random: c.Random,
 	})
 	s.Admin = admin.New(admin.Config{

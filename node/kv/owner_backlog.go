@@ -1,0 +1,143 @@
+package kv
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
+)
+
+const (
+	// ownerBacklogBytes is the size of a node's ownerBacklog. One application gets half: about 7,000 keys.
+	ownerBacklogBytes = 4 << 20
+	// ownerUpdateOverhead estimates the bytes of a waiting update beyond its key's name.
+	ownerUpdateOverhead = 256
+	// ownerRetryDelay equals the RetryAfter of fairqueue.ErrOverloaded.
+	ownerRetryDelay = time.Second
+)
+
+// ownerBacklog holds the updates of owners that did not finish before the replies to their writes, and retries them.
+// Without one, a revocation of the user would miss the key. Each application with waiting updates has one goroutine. It
+// is safe for concurrent use.
+type ownerBacklog struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	workers sync.WaitGroup
+	logger  *slog.Logger
+	dropLog loglimit.Limiter
+
+	mu     sync.Mutex
+	free   int
+	queues map[string]*ownerQueue // by application
+}
+
+// ownerQueue holds the waiting updates of one application, at most one for each key.
+type ownerQueue struct {
+	keys    []unparsedKey // oldest first
+	writers map[unparsedKey]*authenticatedApp
+	bytes   int
+}
+
+func (k unparsedKey) backlogBytes() int { return ownerUpdateOverhead + len(k.name) }
+
+func newOwnerBacklog(logger *slog.Logger) *ownerBacklog {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &ownerBacklog{
+		ctx: ctx, cancel: cancel, logger: logger, free: ownerBacklogBytes, queues: map[string]*ownerQueue{},
+	}
+}
+
+// add does not block. It drops the update if the application's share is full or the backlog is closed.
+func (b *ownerBacklog) add(writer *authenticatedApp, key unparsedKey) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() != nil {
+		b.logDropped(writer, "the node is stopping")
+		return
+	}
+	q := b.queues[writer.name]
+	if q == nil {
+		q = &ownerQueue{writers: map[unparsedKey]*authenticatedApp{}}
+		b.queues[writer.name] = q
+		b.workers.Go(func() { b.drain(writer.name) })
+	}
+	if q.writers[key] != nil {
+		return
+	}
+	if !fairqueue.MayTakeSlot(q.bytes, b.free-key.backlogBytes()) {
+		b.logDropped(writer, "too many keys are waiting")
+		return
+	}
+	q.keys = append(q.keys, key)
+	q.writers[key] = writer
+	q.bytes += key.backlogBytes()
+	b.free -= key.backlogBytes()
+}
+
+// next removes an application's oldest update. If there is none, it removes the queue and returns a nil writer.
+func (b *ownerBacklog) next(application string) (writer *authenticatedApp, key unparsedKey) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	q := b.queues[application]
+	if len(q.keys) == 0 {
+		delete(b.queues, application)
+		return nil, unparsedKey{}
+	}
+	key = q.keys[0]
+	writer = q.writers[key]
+	q.keys[0] = unparsedKey{}
+	q.keys = q.keys[1:]
+	delete(q.writers, key)
+	q.bytes -= key.backlogBytes()
+	b.free += key.backlogBytes()
+	return writer, key
+}
+
+func (b *ownerBacklog) drain(application string) {
+	for writer, key := b.next(application); writer != nil; writer, key = b.next(application) {
+		err := b.attempt(writer, key)
+		if retries := b.retryOrDrop(writer, key, err); !retries {
+			continue
+		}
+		select {
+		case <-time.After(ownerRetryDelay):
+		case <-b.ctx.Done():
+		}
+	}
+}
+
+func (b *ownerBacklog) attempt(writer *authenticatedApp, key unparsedKey) error {
+	ctx, cancel := writer.service.core.WithTimeout(b.ctx)
+	defer cancel()
+	return writer.updateOwner(ctx, key)
+}
+
+// retryOrDrop takes the result of updateOwner, and reports whether it was a temporary failure.
+func (b *ownerBacklog) retryOrDrop(writer *authenticatedApp, key unparsedKey, err error) (retries bool) {
+	switch {
+	case err == nil:
+		return false
+	case isTemporary(err):
+		b.add(writer, key)
+		return true
+	}
+	b.logDropped(writer, "the update was rejected") // the error can quote the key's name or value
+	return false
+}
+
+func (b *ownerBacklog) logDropped(writer *authenticatedApp, reason string) {
+	b.dropLog.Log(b.logger, slog.LevelWarn, writer.name,
+		"the user of a changed session was not recorded; a revocation of that user can miss it until its next SET",
+		"application", writer.name, "reason", reason)
+}
+
+// close drops the waiting updates, and waits for the goroutines.
+func (b *ownerBacklog) close() {
+	b.mu.Lock()
+	b.cancel()
+	b.mu.Unlock()
+	b.workers.Wait()
+}
