@@ -117,7 +117,7 @@ func (c *AuthenticatorChain) Close() {
 // no password. On error, only Result.Checked is valid. Errors: session.CodeUnauthenticated, session.CodeUnavailable if
 // no authenticator accepted and one was unavailable, session.CodeOverloaded, or ctx's error.
 func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash, password string) (Result, error) {
-	if storedHash != "" || len(c.external) == 0 {
+	if c.IsLocal(storedHash) {
 		return c.authenticateLocal(ctx, storedHash, password)
 	}
 	if password == "" {
@@ -144,6 +144,11 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 		return Result{Checked: checked}, errUnavailable(unavailable)
 	}
 	return Result{Checked: checked}, contract.ErrWrongCredentials()
+}
+
+// IsLocal reports whether Authenticate checks the password at this node, without asking a directory.
+func (c *AuthenticatorChain) IsLocal(storedHash string) bool {
+	return storedHash != "" || len(c.external) == 0
 }
 
 func errUnavailable(cause error) error {

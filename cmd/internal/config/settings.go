@@ -246,8 +246,9 @@ func (l *loader) loginThrottleSettings() []Setting {
 	return []Setting{
 		{Key: "throttle.window", Default: formatDuration(t.Window),
 			value: durationRangeParser(time.Second, contract.MaxAttemptWindow).bindTo(&t.Window),
-			Help: "Period over which the allowance of password attempts refills at a constant rate. Only failed attempts " +
-				"count, across all nodes. A longer window slows down guessing, and also users who forgot their password."},
+			Help: "Period over which the allowance of password attempts refills at a constant rate. Failed and aborted " +
+				"attempts count, across all nodes. A longer window slows down guessing, and also users " +
+				"who forgot their password."},
 		{Key: "throttle.per_user", Default: strconv.Itoa(t.PerUser),
 			value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerUser),
 			Help: "Failed attempts per window for one user from one address (IPv6: one /64). Further attempts get 429 until " +

@@ -112,7 +112,7 @@ func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (Passwor
 // queueFor predicts from local state whether this node or a directory will check the password.
 func (pw *Passwords) queueFor(c PasswordCheck) *auth.PasswordCheckQueue {
 	account, _ := Account(pw.fsm, c.User)
-	if account.HasPassword || c.Digest != nil || len(pw.authenticators) == 0 {
+	if c.Digest != nil || pw.chain.IsLocal(account.PasswordHash) {
 		return pw.localChecks
 	}
 	return pw.remoteChecks
@@ -170,7 +170,7 @@ func (pw *Passwords) verifyPassword(ctx context.Context, c PasswordCheck) (Passw
 	verdict, err := pw.chain.Authenticate(ctx, c.User, user.PasswordHash, c.Password)
 	isOfProvider := err == nil && user.Pin != session.Pin{} // a directory has another user of this name
 	wrong := session.CodeOf(err) == session.CodeUnauthenticated || isOfProvider
-	isLocal := user.PasswordHash != "" || len(pw.authenticators) == 0
+	isLocal := pw.chain.IsLocal(user.PasswordHash)
 	switch {
 	case wrong, err == nil && user.Disabled:
 		pw.reportFailure(c, pw.failureReason(user, wrong))
@@ -201,7 +201,7 @@ func (pw *Passwords) reportFailure(c PasswordCheck, reason fsmpb.LoginFailed_Rea
 // failureReason returns the reason for the audit log. The caller never sees it.
 func (pw *Passwords) failureReason(user fsm.UserRecord, wrongPassword bool) fsmpb.LoginFailed_Reason {
 	switch {
-	case wrongPassword && user.PasswordHash == "" && len(pw.authenticators) > 0:
+	case wrongPassword && !pw.chain.IsLocal(user.PasswordHash):
 		return fsmpb.LoginFailed_REASON_DIRECTORY
 	case !wrongPassword:
 		return fsmpb.LoginFailed_REASON_DISABLED
