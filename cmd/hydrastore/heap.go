@@ -55,12 +55,19 @@ func tuneGC(ctx context.Context) {
 	}
 }
 
+// executableBytes covers the resident pages of the executable, which Go's memory limit does not count. RssFile in
+// /proc/PID/status is about 50 MiB on a busy node.
+const executableBytes = 64 << 20
+
 // setMemoryLimit sets Go's soft memory limit to the node's memory, less an eighth or, on a large node, 128 MiB and a
-// 64th. That is for code and socket buffers. It does nothing if GOMEMLIMIT is set.
+// 64th. That is for the executable and socket buffers. It does nothing if GOMEMLIMIT is set.
 func setMemoryLimit(nodeMemoryBytes int64) {
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(nodeMemoryBytes - min(nodeMemoryBytes/8, 128<<20+nodeMemoryBytes/64))
+	if os.Getenv("GOMEMLIMIT") != "" {
+		return
 	}
+	reserve := min(nodeMemoryBytes/8, 128<<20+nodeMemoryBytes/64)
+	minReserve := min(executableBytes, nodeMemoryBytes/4) // a cgroup can be below the smallest limits.memory
+	debug.SetMemoryLimit(nodeMemoryBytes - max(reserve, minReserve))
 }
 
 // heapStats describes the heap after the last collection.
