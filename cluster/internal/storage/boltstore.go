@@ -9,7 +9,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// releaseEveryBytes is how much is appended between releases of the mapped pages of raft.db.
+// releaseEveryBytes is how much is appended or read between releases of the mapped pages of raft.db.
 const releaseEveryBytes = 4 << 20
 
 // boltStore is a raft-boltdb store with a small resident set. Bolt reads its file through mmap, and every page read
@@ -19,7 +19,7 @@ type boltStore struct {
 	*raftboltdb.BoltStore
 	path     string       // absolute, symlinks resolved; "" if unknown
 	mapping  sync.RWMutex // read-locked by writes, which may remap the file
-	appended atomic.Int64 // bytes since the last release
+	accessed atomic.Int64 // bytes since the last release
 }
 
 func newBoltStore(store *raftboltdb.BoltStore, path string) *boltStore {
@@ -27,6 +27,19 @@ func newBoltStore(store *raftboltdb.BoltStore, path string) *boltStore {
 		path, _ = filepath.EvalSymlinks(path)
 	}
 	return &boltStore{BoltStore: store, path: path}
+}
+
+// GetLog implements raft.LogStore. A restart reads the whole log before it appends anything.
+func (s *boltStore) GetLog(index uint64, log *raft.Log) error {
+	if err := s.BoltStore.GetLog(index, log); err != nil {
+		return err
+	}
+	accessed := s.accessed.Add(int64(entryBytes(log)))
+	if accessed >= releaseEveryBytes && s.mapping.TryLock() { // a read must not wait for a write
+		defer s.mapping.Unlock()
+		s.releaseMappedMemoryLocked()
+	}
+	return nil
 }
 
 // StoreLog implements raft.LogStore.
@@ -41,7 +54,7 @@ func (s *boltStore) StoreLogs(logs []*raft.Log) error {
 	for _, log := range logs {
 		bytes += entryBytes(log)
 	}
-	if s.appended.Add(int64(bytes)) >= releaseEveryBytes {
+	if s.accessed.Add(int64(bytes)) >= releaseEveryBytes {
 		s.releaseMappedMemory()
 	}
 	return nil
@@ -77,7 +90,11 @@ func (s *boltStore) write(do func() error) error {
 func (s *boltStore) releaseMappedMemory() {
 	s.mapping.Lock()
 	defer s.mapping.Unlock()
-	s.appended.Store(0)
+	s.releaseMappedMemoryLocked()
+}
+
+func (s *boltStore) releaseMappedMemoryLocked() {
+	s.accessed.Store(0)
 	if s.path != "" {
 		releaseMappedPages(s.path)
 	}

@@ -34,18 +34,16 @@ func TestBoltStore_LimitsResidentMemory(t *testing.T) {
 	for first := uint64(1); first <= enough; first += each {
 		store(t, s, large(first, first+each-1))
 	}
+	afterWrites := mappedKiB(t, cfg.Dir)
 	var log raft.Log
 	for index := uint64(1); index <= enough; index++ { // a follower that is far behind
 		if err := s.LogStore().GetLog(index, &log); err != nil || log.Index != index || len(log.Data) != largeEntry {
 			t.Fatalf("entry %d: %d with %d bytes, %v", index, log.Index, len(log.Data), err)
 		}
 	}
-	all := mappedKiB(t, cfg.Dir)
-	for first := uint64(enough + 1); first < enough+enough/2; first += each {
-		store(t, s, large(first, first+each-1))
-	}
-	if got := mappedKiB(t, cfg.Dir); all < limit || got > limit {
-		t.Errorf("%d KiB of the file are in memory, and %d after all of it was read", got, all)
+	if afterReads := mappedKiB(t, cfg.Dir); afterWrites > limit || afterReads > limit {
+		t.Errorf("got %d KiB in memory after the writes and %d after the reads, want at most %d",
+			afterWrites, afterReads, limit)
 	}
 }
 
