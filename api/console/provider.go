@@ -37,7 +37,7 @@ func (c *console) providerHandler(client *idp.Client) handlerFunc {
 		case r.Method == http.MethodPost:
 			view.Again = req.form.Has("again")
 			attempt := idp.Attempt{CallbackPath: providerPath(client), ReturnTo: view.ReturnTo, Reauthenticate: view.Again}
-			to, err = client.Start(r, attempt, header)
+			to, err = client.Start(ctx, r, attempt, header)
 		case r.Method == http.MethodGet:
 			view.ReturnTo, err = c.finishProviderLogin(ctx, client, r, req)
 			to = view.ReturnTo

@@ -32,7 +32,7 @@ func LogOut(ctx context.Context, clients []*Client, l Logout) (location string, 
 	if c == nil || (!c.login.EndSession && !c.login.RevokeToken) {
 		return "", nil
 	}
-	metadata, err := c.provider.cachedMetadata()
+	metadata, err := c.provider.cachedMetadata(ctx)
 	if err == nil && c.login.RevokeToken && tokens.RefreshToken != "" {
 		if err := c.revoke(ctx, metadata, tokens.RefreshToken); err != nil {
 			c.provider.warn("cannot revoke the refresh token of a user who logged out; the token is deleted", err)

@@ -2,6 +2,7 @@ package idp
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -83,10 +84,13 @@ func (t boundedTransport) fetch(r *http.Request) (b bufferedResponse) {
 	return b
 }
 
-// cachingTransport caches a provider's public documents, and failures to fetch them. Requests must not carry the
-// context of a client, or its cancellation would be cached for all.
+// cachingTransport caches a provider's public documents, and failures to fetch them. Concurrent requests share one
+// fetch, and leave the other connections to token requests. A canceled request stops waiting, so that the requests of
+// closed connections do not pile up behind a slow provider. The fetch continues for the others.
 type cachingTransport struct {
+	ctx       context.Context // ends the fetches
 	transport boundedTransport
+	timeout   time.Duration // of one fetch
 	now       func() time.Time
 
 	mu      sync.Mutex
@@ -94,14 +98,23 @@ type cachingTransport struct {
 	lastErr error                      // of the last fetch
 }
 
-// cachedResponse is the latest response for one URL.
+// cachedResponse is one fetch of a URL.
 type cachedResponse struct {
-	// mu is held during a fetch, which Config.Timeout bounds. So all concurrent requests share one fetch, and leave the
-	// other connections to token requests.
-	mu       sync.Mutex
+	began time.Time
+	done  chan struct{}
+
+	// Set under cachingTransport.mu, before done is closed.
 	response bufferedResponse
-	began    time.Time // when its fetch began
-	expiry   time.Time // zero before the first fetch
+	expiry   time.Time
+}
+
+func (c *cachedResponse) await(ctx context.Context) error {
+	select {
+	case <-c.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // lastFetchError returns the error of the last fetch, or nil.
@@ -111,43 +124,54 @@ func (t *cachingTransport) lastFetchError() error {
 	return t.lastErr
 }
 
-func (t *cachingTransport) setLastFetchError(err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.lastErr = err
-}
-
 // RoundTrip implements http.RoundTripper.
 func (t *cachingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	cached := t.entry(r.URL.String())
-	cached.mu.Lock()
-	defer cached.mu.Unlock()
-	if !t.now().Before(cached.expiry) {
-		cached.began = t.now()
-		cached.response = t.transport.fetch(r)
-		cached.expiry = t.now().Add(responseTTL)
-		t.setLastFetchError(cached.response.err)
+	cached := t.joinOrStartFetch(r)
+	if err := cached.await(r.Context()); err != nil {
+		return nil, err
 	}
 	return cached.response.toHTTP(r)
 }
 
-// staleFor reports whether the response for url predates since, and for how long it stays in the cache.
-func (t *cachingTransport) staleFor(url string, since time.Time) (wait time.Duration, isStale bool) {
-	cached := t.entry(url)
-	cached.mu.Lock()
-	defer cached.mu.Unlock()
-	return cached.expiry.Sub(t.now()), cached.began.Before(since)
-}
-
-// entry returns the cache entry of a URL, which it creates if necessary.
-func (t *cachingTransport) entry(url string) *cachedResponse {
+func (t *cachingTransport) joinOrStartFetch(r *http.Request) *cachedResponse {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.cache[url] == nil {
-		if len(t.cache) >= maxCachedURLs {
-			clear(t.cache)
-		}
-		t.cache[url] = &cachedResponse{}
+	cached := t.cache[r.URL.String()]
+	if cached != nil && (cached.expiry.IsZero() || t.now().Before(cached.expiry)) {
+		return cached
 	}
-	return t.cache[url]
+	if cached == nil && len(t.cache) >= maxCachedURLs {
+		clear(t.cache)
+	}
+	cached = &cachedResponse{began: t.now(), done: make(chan struct{})}
+	t.cache[r.URL.String()] = cached
+	go t.fill(cached, r.Clone(t.ctx))
+	return cached
+}
+
+func (t *cachingTransport) fill(cached *cachedResponse, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), t.timeout)
+	defer cancel()
+	response := t.transport.fetch(r.WithContext(ctx))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	cached.response = response
+	cached.expiry = t.now().Add(responseTTL)
+	t.lastErr = response.err
+	close(cached.done)
+}
+
+// staleFor reports whether the response for url predates since, and for how long it stays in the cache. It waits for a
+// running fetch, and reports false if ctx ends that wait.
+func (t *cachingTransport) staleFor(ctx context.Context, url string, since time.Time) (_ time.Duration, isStale bool) {
+	t.mu.Lock()
+	cached := t.cache[url]
+	t.mu.Unlock()
+	if cached == nil {
+		return 0, true
+	}
+	if err := cached.await(ctx); err != nil {
+		return 0, false
+	}
+	return cached.expiry.Sub(t.now()), cached.began.Before(since)
 }

@@ -60,7 +60,9 @@ func ErrDenied() error {
 
 // reportUnavailable logs the cause, and returns an error without it.
 func (c *Client) reportUnavailable(cause error) error {
-	c.provider.warn("a login through an identity provider failed; check the provider and oidc.issuers", cause)
+	if !errors.Is(cause, context.Canceled) { // the browser has left
+		c.provider.warn("a login through an identity provider failed; check the provider and oidc.issuers", cause)
+	}
 	return &session.Error{Code: session.CodeUnavailable, Field: FieldUnavailable,
 		Message: "the identity provider is unavailable or misconfigured. Try again later"}
 }
@@ -113,14 +115,16 @@ func attemptPurpose(r *protocol.Request, callbackPath string) string {
 
 // Start begins a login for r. It adds a cookie to header, and returns the provider's URL that the
 // browser must open. It stores nothing. Errors: CodeInvalid, FieldUnavailable.
-func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (location string, err error) {
+func (c *Client) Start(
+	ctx context.Context, r *protocol.Request, a Attempt, header http.Header,
+) (location string, err error) {
 	origin, err := url.Parse(cmp.Or(a.Origin, r.Header.Get("Origin")))
 	site, isSite := r.Call.Audience.Site()
 	if err != nil || !isHTTPSOrLoopback(origin) || (isSite && !strings.EqualFold(origin.Hostname(), site)) {
 		return "", session.Invalid("Origin", "must be this host, with https://")
 	}
 	// Not cachedMetadata: if the provider has gone down since, the user should get our error page, not the browser's.
-	metadata, err := c.provider.discover()
+	metadata, err := c.provider.discover(ctx)
 	if err != nil {
 		return "", c.reportUnavailable(err)
 	}
@@ -248,7 +252,7 @@ var errCodeRefused = errors.New("the provider refused the code")
 
 // redeemCode exchanges an authorization code for the user's tokens and claims. ctx must have a deadline.
 func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (auth authentication, err error) {
-	metadata, err := c.provider.cachedMetadata()
+	metadata, err := c.provider.cachedMetadata(ctx)
 	if err != nil {
 		return auth, err
 	}

@@ -1,6 +1,7 @@
 package idp_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -385,5 +386,40 @@ func TestLogin_ConcurrentStartsShareOneDiscovery(t *testing.T) {
 	requests.Wait()
 	if got := fetches.Load(); got != 1 {
 		t.Errorf("the provider got %d requests, want 1", got)
+	}
+}
+
+// The handlers of closed connections count towards no limit, so they must not wait for the provider.
+func TestProvider_CanceledRequestsDoNotWaitForDocuments(t *testing.T) {
+	t.Parallel()
+	for _, slowFetch := range []int64{1, 2} { // the discovery document, and the keys
+		f := newFixture(t)
+		f.config.Timeout = time.Hour
+		f.nodes = []http.Handler{f.newNode(f.config)}
+		var fetches, finished atomic.Int64
+		blocked, unblock := context.WithCancel(t.Context())
+		f.provider.Change(func(b *idptest.Behaviour) {
+			b.BeforeResponse = func(*http.Request) {
+				if fetches.Add(1) >= slowFetch {
+					<-blocked.Done()
+				}
+			}
+		})
+		ctx, disconnect := context.WithCancel(t.Context())
+		forms := map[string]string{sitePath: "", "/backchannel-logout": "logout_token=" + f.provider.LogoutToken(nil)}
+		for path, form := range forms {
+			r := httptest.NewRequestWithContext(ctx, http.MethodPost, site+path, strings.NewReader(form))
+			r.Header.Set("Origin", site)
+			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+			go func() {
+				f.nodes[0].ServeHTTP(httptest.NewRecorder(), r)
+				finished.Add(1)
+			}()
+		}
+		testutil.Eventually(t, "the fetch to start", func() bool { return fetches.Load() >= slowFetch })
+		disconnect()
+		testutil.Eventually(t, "the handlers to return", func() bool { return finished.Load() == 2 })
+		unblock()
+		f.browser().logIn() // the cancellation is not cached
 	}
 }

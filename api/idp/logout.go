@@ -82,7 +82,7 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 	if !slices.Contains([]string{"", "jwt", "logout+jwt", "application/logout+jwt"}, strings.ToLower(header.Type)) {
 		return nil, errInvalidToken("the token is of another kind (typ)")
 	}
-	metadata, err := p.cachedMetadata()
+	metadata, err := p.cachedMetadata(ctx)
 	if err != nil {
 		return nil, p.reportKeysUnavailable(err)
 	}

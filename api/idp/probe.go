@@ -49,7 +49,7 @@ func (ps *Providers) Probe(ctx context.Context) (reports []Report) {
 
 // probeKeys returns the provider's metadata if its keys can be read, too.
 func (p *provider) probeKeys(ctx context.Context) (*oidc.Provider, error) {
-	metadata, err := p.cachedMetadata()
+	metadata, err := p.cachedMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (p *provider) probeKeys(ctx context.Context) (*oidc.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	response, err := (&http.Client{Transport: p.documents}).Do(r)
+	response, err := p.cached.Do(r)
 	if err != nil {
 		return nil, fmt.Errorf("read the keys: %w", err)
 	}

@@ -34,11 +34,9 @@ type Providers struct {
 
 // provider is one identity provider and its configured clients.
 type provider struct {
-	issuer  string
-	clients []Issuer
-	config  *Config
-	// discover fetches the discovery document under the node's context.
-	discover    func() (*oidc.Provider, error)
+	issuer      string
+	clients     []Issuer
+	config      *Config
 	documents   *cachingTransport
 	cached      *http.Client // uses documents
 	transport   boundedTransport
@@ -46,12 +44,12 @@ type provider struct {
 	redemptions *redemptionQueue
 	warnings    loglimit.Limiter
 
-	mu           sync.Mutex // held during discovery, which Config.Timeout bounds
+	mu           sync.Mutex
 	metadata     *oidc.Provider
 	discoveredAt time.Time
 }
 
-// New returns the providers of c, which must be valid. It sends no request. ctx is the node's: it ends discoveries.
+// New returns the providers of c, which must be valid. It sends no request. Only the values of ctx are used.
 func New(ctx context.Context, c Config) (*Providers, error) {
 	if c.Now == nil {
 		c.Now = time.Now
@@ -68,7 +66,7 @@ func New(ctx context.Context, c Config) (*Providers, error) {
 	for _, i := range c.Issuers {
 		p := ps.byIssuer(i.URL)
 		if p == nil {
-			p = newProvider(ctx, i.URL, &ps.config)
+			p = newProvider(ps.refreshing, i.URL, &ps.config)
 			ps.all = append(ps.all, p)
 		}
 		p.clients = append(p.clients, i)
@@ -85,13 +83,13 @@ func New(ctx context.Context, c Config) (*Providers, error) {
 
 func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	transport := newBoundedTransport(*c)
-	documents := &cachingTransport{transport: transport, now: c.Now, cache: map[string]*cachedResponse{}}
-	cached := &http.Client{Transport: documents, Timeout: c.Timeout}
-	ctx = oidc.ClientContext(ctx, cached)
+	documents := &cachingTransport{
+		ctx: ctx, transport: transport, timeout: c.Timeout, now: c.Now, cache: map[string]*cachedResponse{},
+	}
+	cached := &http.Client{Transport: documents}
 	return &provider{
 		issuer: issuer, config: c, documents: documents, cached: cached, transport: transport,
 		redemptions: newRedemptionQueue(),
-		discover:    func() (*oidc.Provider, error) { return oidc.NewProvider(ctx, issuer) },
 		uncached: &http.Client{
 			Transport:     transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -99,7 +97,7 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	}
 }
 
-// Close aborts the refreshes for which Run still waits.
+// Close aborts the refreshes for which Run still waits, and the fetches of documents.
 func (ps *Providers) Close() { ps.abortRefreshes() }
 
 // Clients returns the clients through which users can log in, in the order of the configuration.
@@ -114,20 +112,33 @@ func (ps *Providers) byIssuer(issuer string) *provider {
 
 // cachedMetadata returns the result of discovery, repeating it when the cache has expired. If that fails, it keeps the
 // stale result.
-func (p *provider) cachedMetadata() (*oidc.Provider, error) {
+func (p *provider) cachedMetadata(ctx context.Context) (*oidc.Provider, error) {
+	p.mu.Lock()
+	known, isFresh := p.metadata, p.hasFreshMetadataLocked()
+	p.mu.Unlock()
+	if isFresh {
+		return known, nil
+	}
+	discovered, err := p.discover(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.metadata != nil && p.config.Now().Sub(p.discoveredAt) < discoveryTTL {
-		return p.metadata, nil
-	}
-	metadata, err := p.discover()
-	if err == nil {
-		p.metadata, p.discoveredAt = metadata, p.config.Now()
+	if err == nil && !p.hasFreshMetadataLocked() { // concurrent callers share the first result, which caches the keys
+		p.metadata = discovered
+		p.discoveredAt = p.config.Now()
 	}
 	if p.metadata == nil {
 		return nil, fmt.Errorf("read the discovery document: %w", err)
 	}
 	return p.metadata, nil
+}
+
+func (p *provider) hasFreshMetadataLocked() bool {
+	return p.metadata != nil && p.config.Now().Sub(p.discoveredAt) < discoveryTTL
+}
+
+// discover reads the discovery document. The result does not keep ctx.
+func (p *provider) discover(ctx context.Context) (*oidc.Provider, error) {
+	return oidc.NewProvider(oidc.ClientContext(ctx, p.cached), p.issuer)
 }
 
 // warn logs a failure, but limits the rate of each message, because any client can cause some. err may be nil, and

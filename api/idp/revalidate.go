@@ -34,14 +34,14 @@ func (ps *Providers) Run(ctx context.Context, service Service) {
 	var discoveries sync.WaitGroup
 	for _, p := range ps.all {
 		discoveries.Go(func() {
-			if _, err := p.cachedMetadata(); err != nil && ctx.Err() == nil {
+			if _, err := p.cachedMetadata(ctx); err != nil && ctx.Err() == nil {
 				p.warn("an identity provider is unavailable; it is tried again when it is needed", err)
 			}
 		})
 	}
 	discoveries.Wait()
 	for _, c := range ps.clients {
-		if metadata, err := c.provider.cachedMetadata(); err == nil {
+		if metadata, err := c.provider.cachedMetadata(ctx); err == nil {
 			if suggestion := c.suggestPreset(documentOf(metadata)); suggestion != "" {
 				c.provider.warn(suggestion, nil)
 			}
@@ -89,7 +89,7 @@ func (c *Client) revalidate(
 	ctx context.Context, service Service, s contract.ProviderSession, tokens sessionTokens,
 ) error {
 	config := c.provider.config
-	metadata, err := c.prepareRefresh(s.User, tokens)
+	metadata, err := c.prepareRefresh(ctx, s.User, tokens)
 	if err != nil {
 		return record(ctx, service, c.unknownOutcome(s, tokens, err))
 	}
@@ -120,13 +120,13 @@ func record(ctx context.Context, service Service, r contract.Revalidation) (err 
 }
 
 // prepareRefresh returns the provider's metadata, or why no refresh can be sent now.
-func (c *Client) prepareRefresh(user string, tokens sessionTokens) (*oidc.Provider, error) {
+func (c *Client) prepareRefresh(ctx context.Context, user string, tokens sessionTokens) (*oidc.Provider, error) {
 	const trialsPerOutage = 16 // at least; a session needs one in the first half of Config.MaxOutage
 	config := c.provider.config
 	if tokens.RefreshToken == "" {
 		return nil, errors.New("the provider issued no refresh token, or it was lost")
 	}
-	metadata, err := c.provider.cachedMetadata()
+	metadata, err := c.provider.cachedMetadata(ctx)
 	if err == nil && !c.refreshes.allow(user, config.Now(), config.MaxOutage/trialsPerOutage) {
 		err = errors.New("refreshes are paused, because the last ones got no response")
 	}

@@ -35,7 +35,7 @@ func (p *pageHandler) showLogin(ctx context.Context, r *protocol.Request, query 
 	}
 	// A reauthentication gets a page, too: the provider may return without having made the login recent.
 	if p.loginProvider != nil && !v.LoggedIn && !v.Again {
-		return p.loginProvider.redirectToProvider(r, idp.Attempt{Origin: r.Origin, ReturnTo: v.ReturnTo})
+		return p.loginProvider.redirectToProvider(ctx, r, idp.Attempt{Origin: r.Origin, ReturnTo: v.ReturnTo})
 	}
 	return p.templates.render(http.StatusOK, v), nil
 }

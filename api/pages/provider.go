@@ -33,21 +33,24 @@ func (p *pageHandler) providerButtons(reauthenticatingUser string) (buttons []pr
 	return buttons
 }
 
-func (l providerLogin) start(_ context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
+func (l providerLogin) start(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
 	if !form.Has("return_to") {
 		form.Set("return_to", l.pages.refererPath(r))
 	}
-	return l.redirectToProvider(r, idp.Attempt{ReturnTo: safeReturnPath(form), Reauthenticate: form.Has("max_auth_age")})
+	attempt := idp.Attempt{ReturnTo: safeReturnPath(form), Reauthenticate: form.Has("max_auth_age")}
+	return l.redirectToProvider(ctx, r, attempt)
 }
 
-func (l providerLogin) redirectToProvider(r *protocol.Request, attempt idp.Attempt) (protocol.Response, error) {
+func (l providerLogin) redirectToProvider(
+	ctx context.Context, r *protocol.Request, attempt idp.Attempt,
+) (protocol.Response, error) {
 	attempt.CallbackPath = l.path
 	if handoff, found := l.pages.handoffQuery(attempt.ReturnTo); found {
 		attempt.ReturnTo = l.pages.handoffPathIf(handoff, safeReturnPath(handoff),
 			func(path string) bool { return len(path) <= idp.MaxReturnBytes })
 	}
 	resp := redirect(pageLogin, "")
-	location, err := l.client.Start(r, attempt, resp.Header)
+	location, err := l.client.Start(ctx, r, attempt, resp.Header)
 	if err != nil {
 		return protocol.Response{}, l.failure(r, attempt.ReturnTo, err)
 	}
