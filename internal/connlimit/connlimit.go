@@ -2,8 +2,8 @@
 //
 // A connection is either in use or idle. When a limit is reached, a new connection evicts one of those that have been
 // idle longest. A connection in use counts as idle while the server waits for its client, or once its request is slow.
-// Pinned connections are never evicted. If the requests of trusted proxies take most of a full port, the client subnet
-// with the most requests gives way instead.
+// Pinned connections are never evicted. If requests take most of a full port, the client subnet with the most gives way
+// instead, also behind a trusted proxy.
 //
 // The processors are shared, too: TLS handshakes, long headers, long input and pipelined requests take turns by subnet,
 // and on a crowded port all requests do.
@@ -257,7 +257,7 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 	case int(lim.open.Load()) >= lim.limits.Total:
 		victim = lim.forwarded.victim(lim.limits.Total)
 		if victim == nil {
-			victim = lim.chooseVictimLocked(&lim.all)
+			victim = lim.chooseVictimOnFullPortLocked(subnet)
 		}
 		if victim == nil {
 			victim = lim.chooseVictimLocked(subnet)
@@ -274,36 +274,6 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 	c.added = time.Now()
 	lim.enlistLocked(c)
 	return victim, true
-}
-
-// candidateDivisor makes the longest-idle sixteenth of Limits.Total the candidates for eviction.
-const candidateDivisor = 16
-
-// smallSubnet is the number of connections up to which subnets count as equal. Otherwise a flood with one connection
-// from each of thousands of subnets would displace every ordinary client.
-const smallSubnet = 32
-
-// chooseVictimLocked returns the first candidate whose subnet has the most connections, so that a flood displaces its
-// own before the idle ones of other clients. It returns nil if all are in use or new.
-func (lim *Limiter) chooseVictimLocked(conns *list.List) (victim *Conn) {
-	now, candidates := time.Now(), max(1, lim.limits.Total/candidateDivisor)
-	for e := conns.Front(); e != nil && candidates > 0; e = e.Next() {
-		c := e.Value.(*Conn)
-		if !c.isEvictableLocked(now) {
-			continue
-		}
-		candidates--
-		if victim == nil || c.subnet.Len() > max(smallSubnet, victim.subnet.Len()) {
-			victim = c
-		}
-	}
-	return victim
-}
-
-func (c *Conn) isEvictableLocked(now time.Time) bool {
-	lim := c.limiter
-	idle := !c.inUse.Load() || c.waits > 0 || lim.hasPassed(&c.stalledAt, now) || lim.hasPassed(&c.slowAt, now)
-	return idle && now.Sub(c.added) >= lim.limits.MinAge
 }
 
 // enlistLocked makes c the last candidate for eviction.

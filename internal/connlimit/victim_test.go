@@ -1,0 +1,38 @@
+package connlimit_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+)
+
+func TestFullPort_LargestSubnetLosesRequestsThatAreNotSlowYet(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 100, SlowRequest: time.Hour})
+	stream := p.connect("stream", "192.0.2.1")
+	stream.SetInUse(true)
+	stream.AllowLongUse()
+	p.connect("request", "198.51.100.1").SetInUse(true)
+	for i := range 98 {
+		p.connect(fmt.Sprint("flood ", i), "192.0.2.1").SetInUse(true)
+	}
+	p.connect("first", "203.0.113.1")
+	p.connect("second", "203.0.113.1")
+	p.wantClosed("flood 0", "flood 1")
+	p.connect("repeated", "192.0.2.1")
+	p.wantClosed("flood 0", "flood 1", "repeated")
+}
+
+func TestFullPort_IdleConnectionsOfManySubnetsDisplaceNoRequest(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 100, SlowRequest: time.Hour})
+	for i := range 50 {
+		p.connect(fmt.Sprint("request ", i), "192.0.2.1").SetInUse(true)
+	}
+	for i := range 51 {
+		p.connect(fmt.Sprint("idle ", i), fmt.Sprintf("10.0.%d.1", i))
+	}
+	p.wantClosed("idle 0")
+}
