@@ -195,7 +195,7 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 // been sent, so a client that backs off by itself notices nothing.
 func (c *conn) pauseIfShed() {
 	if c.shed && c.app != nil && !c.shouldStopBlocking() {
-		c.app.rejections.Pause(c.server.ctx)
+		c.app.rejections.Pause(c.transport.raw.Context())
 	}
 	c.shed = false
 }

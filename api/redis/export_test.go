@@ -35,3 +35,10 @@ func (s *Server) HoldParseSlots(application string) (release func()) {
 		rest()
 	}
 }
+
+// CountServedConnections also counts the closed connections whose goroutines have not returned.
+func (s *Server) CountServedConnections() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.conns)
+}

@@ -160,3 +160,14 @@ func TestPipeline_LongOneWaitsForItsApplicationsTurn(t *testing.T) {
 		long.expect(":…")
 	}
 }
+
+func TestConnections_EvictedOneStopsWaitingForItsTurn(t *testing.T) {
+	t.Parallel()
+	h := start(t, fourteenConnections)
+	release := h.server.HoldParseSlots("shop")
+	defer release()
+	for range 24 {
+		h.open().send(strings.Repeat("PING\r\n", 100))
+	}
+	testutil.Eventually(t, "evicted connections to end", func() bool { return h.server.CountServedConnections() <= 16 })
+}

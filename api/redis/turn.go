@@ -45,9 +45,15 @@ func (c *conn) noteCommand() {
 // beginTurn waits for a slot. The wait rejects nothing: it only leaves the commands unread. The connection must call
 // endTurn before anything that can block.
 func (c *conn) beginTurn() {
-	if c.releaseTurn == nil && c.app != nil {
-		c.releaseTurn, _ = c.server.parseSlots.Acquire(c.server.ctx, c.app.name) // fails only at shutdown
+	if c.releaseTurn != nil || c.app == nil {
+		return
 	}
+	release, err := c.server.parseSlots.Acquire(c.transport.raw.Context(), c.app.name)
+	if err != nil { // the node has closed the connection, which no longer counts towards any limit
+		c.closing = true
+		return
+	}
+	c.releaseTurn = release
 }
 
 func (c *conn) endTurn() {
