@@ -13,6 +13,9 @@ import (
 const (
 	// snapshotClaimTimeout is how long a server may take for a snapshot before another one starts its own.
 	snapshotClaimTimeout = 10 * time.Minute
+	// claimSilenceLimit ends the claim of a crashed server earlier. Without a snapshot, callers soon fill their shares of
+	// a small store. It allows for several missed heartbeats.
+	claimSilenceLimit = 5 * claimHeartbeatInterval
 	// backoffFactor is the pause after a compaction that failed or left the store full, as a multiple of its duration.
 	backoffFactor = 4
 	// workPerSnapshotByte converts Config.SnapshotBytes into a threshold for the work of transactions. With the default
@@ -33,7 +36,18 @@ type localSnapshotState struct {
 
 // isSnapshotDue reports whether h, which this server has applied, needs a new snapshot that no other server is writing.
 func (l *Log) isSnapshotDue(h *logHead) bool {
-	return l.needsSnapshot(h) && !l.isOtherServerWritingSnapshot(h)
+	return l.needsSnapshot(h) && (!l.isOtherServerWritingSnapshot(h) || l.isSnapshotWriterSilent(h))
+}
+
+// isSnapshotWriterSilent reports whether the server with the claim has stopped its heartbeats. The repair of a gap does
+// not rely on them.
+func (l *Log) isSnapshotWriterSilent(h *logHead) bool {
+	at := slices.IndexFunc(h.Servers, func(s serverRecord) bool { return s.ID == h.Writing.Server })
+	if at < 0 || h.Gap {
+		return false
+	}
+	silenceMS := l.clock.nowMS() - max(h.Servers[at].SeenMS, h.Writing.SinceMS)
+	return silenceMS > (claimSilenceLimit + l.config.Poll).Milliseconds()
 }
 
 // needsSnapshot reports whether the log has a gap, has grown enough since its snapshot, or must free memory.
@@ -92,7 +106,7 @@ func (l *Log) isOtherServerWritingSnapshot(h *logHead) bool {
 // compact writes a snapshot if one is due, and deletes what the previous one made obsolete. The steps, and the effect
 // of a crash after each:
 //
-//  1. Put a claim into the head. Other servers wait for snapshotClaimTimeout.
+//  1. Put a claim into the head. Other servers wait for claimSilenceLimit.
 //  2. Write the parts. Nothing refers to them, so they are swept.
 //  3. Swap the head if it still has the claim and all parts exist. The new snapshot is in effect.
 //  4. Delete the entries up to the previous snapshot and the parts of the one before it. The rest is swept.

@@ -155,6 +155,8 @@ const (
 	// record that was not refreshed for serverExpiry.
 	heartbeatInterval = 20 * time.Second
 	serverExpiry      = time.Minute
+	// claimHeartbeatInterval replaces heartbeatInterval while a server has the claim for a snapshot.
+	claimHeartbeatInterval = 2 * time.Second
 )
 
 // refreshServerRegistration adds or refreshes self if that is due, removes expired servers, and reports whether
@@ -166,10 +168,15 @@ func (h *logHead) refreshServerRegistration(self serverRecord, nowMS int64) bool
 		func(s serverRecord) bool { return s.ID != self.ID && nowMS-s.SeenMS > serverExpiry.Milliseconds() },
 	)
 	changed := len(h.Servers) != before
+	interval := heartbeatInterval
+	if h.Writing.Server == self.ID {
+		interval = claimHeartbeatInterval
+	}
 	i := slices.IndexFunc(h.Servers, func(s serverRecord) bool { return s.ID == self.ID })
 	switch {
 	case i >= 0:
-		if self.SeenMS = h.Servers[i].SeenMS; self == h.Servers[i] && nowMS-self.SeenMS < heartbeatInterval.Milliseconds() {
+		self.SeenMS = h.Servers[i].SeenMS
+		if self == h.Servers[i] && nowMS-self.SeenMS < interval.Milliseconds() {
 			return changed
 		}
 		self.SeenMS = nowMS

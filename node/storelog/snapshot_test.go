@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -45,6 +46,39 @@ func TestSnapshot_NotWrittenTwice(t *testing.T) {
 	first, second := a.metric(t, "store_snapshots_total"), b.metric(t, "store_snapshots_total")
 	if entries := store.count("entry/"); first != 1 || second != 0 || entries != 2 {
 		t.Errorf("the servers wrote %v and %v snapshots and left %d entries, want 1, 0 and 2", first, second, entries)
+	}
+}
+
+func TestSnapshot_ClaimLastsOnlyWhileItsServerSendsHeartbeats(t *testing.T) {
+	t.Parallel()
+	for hasHeartbeats, wantTakeovers := range map[bool]float64{true: 0, false: 1} {
+		synctest.Test(t, func(t *testing.T) { // the sleep is in the bubble's time
+			store := newMemory()
+			var stalled atomic.Bool
+			store.setFault(func(name string, done bool) error {
+				if done && strings.HasPrefix(name, "part/") && !stalled.Swap(true) {
+					<-t.Context().Done()
+				}
+				return nil
+			})
+			open := newServer
+			if hasHeartbeats {
+				open = launch
+			}
+			writer := open(t, store, snapshotEvery(2))
+			writer.confirm(t)
+			writer.submit(t, policy("one"))
+			writer.submit(t, policy("two"))
+			if !hasHeartbeats {
+				go writer.Compact(t.Context())
+			}
+			testutil.Eventually(t, "the snapshot to begin", stalled.Load)
+			other := start(t, store, snapshotEvery(2))
+			time.Sleep(15 * time.Second)
+			if got := other.metric(t, "store_snapshots_total"); got != wantTakeovers {
+				t.Errorf("with heartbeats %t: the other server wrote %v snapshots, want %v", hasHeartbeats, got, wantTakeovers)
+			}
+		})
 	}
 }
 
