@@ -79,6 +79,7 @@ type Limiter struct {
 	all       list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
 	subnets   map[subnetKey]*list.List
 	forwarded forwardedRequests
+	requests  int // connections with isRequest
 }
 
 type subnetKey struct {
@@ -166,6 +167,7 @@ type Conn struct {
 	inAll, inSubnet *list.Element // nil while the connection is pinned, and after its removal
 	subnet          *list.List    // of inSubnet
 	waits           int           // calls of BeginWait without EndWait
+	isRequest       bool          // see recountRequestLocked
 	removed         bool
 
 	once     sync.Once // of Close, which sets the following fields
@@ -293,6 +295,7 @@ func (lim *Limiter) moveToBackLocked(c *Conn) {
 		return
 	}
 	c.subnet.MoveToBack(c.inSubnet)
+	lim.recountRequestLocked(c)
 	switch {
 	case c.isProtectedLocked():
 		lim.removeFromAllLocked(c)
@@ -323,6 +326,7 @@ func (lim *Limiter) delistLocked(c *Conn) {
 		delete(lim.subnets, *c.key.Load())
 	}
 	c.inSubnet = nil
+	lim.recountRequestLocked(c)
 	lim.removeFromAllLocked(c)
 }
 
@@ -363,6 +367,7 @@ func (c *Conn) moveToBack() {
 // client's requests behind a proxy. The caller must limit such uses.
 func (c *Conn) AllowLongUse() {
 	c.slowAt.Store(0)
+	c.moveToBack()
 	c.endForwardedRequest()
 }
 

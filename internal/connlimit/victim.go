@@ -39,7 +39,7 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 
 // chooseVictimOnFullPortLocked makes room for a new connection from a subnet, or returns nil.
 //
-// A flood that repeats each evicted request soon has no slow ones, and the only idle connections are the new ones of
+// A flood that repeats each evicted request soon has no slow ones, and the only idle connections are those of
 // other clients. So a much smaller subnet displaces a request of the largest, and a similar one displaces nothing.
 func (lim *Limiter) chooseVictimOnFullPortLocked(subnet *list.List) *Conn {
 	idle, busy := lim.chooseVictimLocked(&lim.all), lim.findDominantRequestLocked()
@@ -52,26 +52,35 @@ func (lim *Limiter) chooseVictimOnFullPortLocked(subnet *list.List) *Conn {
 	return nil
 }
 
-// findDominantRequestLocked returns the oldest request of the largest subnet, among those that Limits.SlowRequest will
-// make evictable. It returns nil if that subnet is small, or unless such requests take more than half of the port
-// and precede the last candidate for eviction.
+// findDominantRequestLocked returns the one among the oldest requests whose subnet is largest. It returns nil if that
+// subnet is small, or if requests take at most half of the port.
 func (lim *Limiter) findDominantRequestLocked() (oldest *Conn) {
-	now, most := time.Now(), smallSubnet
-	var requests, evictable int
-	for e := lim.all.Front(); e != nil && evictable < lim.maxCandidates(); e = e.Next() {
-		switch c := e.Value.(*Conn); {
-		case c.isEvictableLocked(now):
-			evictable++
-		case c.slowAt.Load() != 0:
-			requests++
-			if c.subnet.Len() > most {
-				most = c.subnet.Len()
-				oldest = c
-			}
-		}
-	}
-	if requests <= lim.limits.Total/2 {
+	if lim.requests <= lim.limits.Total/2 {
 		return nil
 	}
+	most, candidates := smallSubnet, lim.maxCandidates()
+	for e := lim.all.Front(); e != nil && candidates > 0; e = e.Next() {
+		c := e.Value.(*Conn)
+		if !c.isRequest {
+			continue
+		}
+		candidates--
+		if c.subnet.Len() > most {
+			most = c.subnet.Len()
+			oldest = c
+		}
+	}
 	return oldest
+}
+
+// recountRequestLocked follows each change of a connection's use or lists. It omits the requests of proxies, which
+// forwardedRequests counts, and the uses to which Limits.SlowRequest does not apply.
+func (lim *Limiter) recountRequestLocked(c *Conn) {
+	if c.isRequest {
+		lim.requests--
+	}
+	c.isRequest = c.inSubnet != nil && c.inUse.Load() && c.slowAt.Load() != 0 && !c.isProxy()
+	if c.isRequest {
+		lim.requests++
+	}
 }

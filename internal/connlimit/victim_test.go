@@ -15,7 +15,10 @@ func TestFullPort_LargestSubnetLosesRequestsThatAreNotSlowYet(t *testing.T) {
 	stream.SetInUse(true)
 	stream.AllowLongUse()
 	p.connect("request", "198.51.100.1").SetInUse(true)
-	for i := range 98 {
+	for i := range 18 {
+		p.connect(fmt.Sprint("pool ", i), "198.51.100.1")
+	}
+	for i := range 80 {
 		p.connect(fmt.Sprint("flood ", i), "192.0.2.1").SetInUse(true)
 	}
 	p.connect("first", "203.0.113.1")
@@ -28,11 +31,14 @@ func TestFullPort_LargestSubnetLosesRequestsThatAreNotSlowYet(t *testing.T) {
 func TestFullPort_IdleConnectionsOfManySubnetsDisplaceNoRequest(t *testing.T) {
 	t.Parallel()
 	p := newPort(t, connlimit.Limits{Total: 100, SlowRequest: time.Hour})
+	ended := p.connect("ended", "192.0.2.1")
+	ended.SetInUse(true)
+	ended.Close()
 	for i := range 50 {
 		p.connect(fmt.Sprint("request ", i), "192.0.2.1").SetInUse(true)
 	}
 	for i := range 51 {
 		p.connect(fmt.Sprint("idle ", i), fmt.Sprintf("10.0.%d.1", i))
 	}
-	p.wantClosed("idle 0")
+	p.wantClosed("ended", "idle 0")
 }
