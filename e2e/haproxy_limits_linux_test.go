@@ -65,17 +65,21 @@ func probeFrom(t *testing.T, source, address string) error {
 	return err
 }
 
-func TestHAProxy_CancelsAbandonedRequest(t *testing.T) {
+func TestHAProxy_DeliversAndCountsAbandonedRequests(t *testing.T) {
 	t.Parallel()
 	b := startStubbedBalancer(t)
-	l, err := httpConnFrom(t, "127.1.0.1", b.api)
-	if err != nil {
-		t.Fatal(err)
+	for range balancerConnectionLimit {
+		l, err := httpConnFrom(t, "127.1.0.1", b.api)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(l.conn, "DELETE /slow HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		l.close()
 	}
-	fmt.Fprint(l.conn, "GET /slow HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	testutil.Eventually(t, "the request to arrive", func() bool { return b.held.Load() == 1 })
-	l.close()
-	testutil.Eventually(t, "the request to be canceled", func() bool { return b.held.Load() == 0 })
+	testutil.Eventually(t, "the requests to arrive", func() bool { return b.held.Load() == balancerConnectionLimit })
+	if err := probeFrom(t, "127.1.0.1", b.api); err == nil {
+		t.Error("a connection beyond the limit was served")
+	}
 }
 
 func TestHAProxy_LimitsConnectionsOfOneAddress(t *testing.T) {
