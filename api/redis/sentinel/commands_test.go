@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestDiscovery_NamesOwnNode(t *testing.T) {
@@ -114,4 +115,13 @@ func TestLimits_KeyProtectsItsShareOfConnections(t *testing.T) {
 	n.dial().want("PING", "+PONG")
 	beyondShare.want("", closed)
 	withKey.want("PING", "+PONG")
+}
+
+func TestLimits_EvictionCancelsLogin(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "a", func(c *sentinel.Config) { c.Connections.Total = 1 })
+	fmt.Fprintf(n.dial(), "AUTH stalled %s\r\n", n.applicationKey())
+	testutil.Eventually(t, "the login to start", func() bool { return n.stalledLogins.Load() == 1 })
+	n.dial().want("PING", "+PONG")
+	testutil.Eventually(t, "the login to end", func() bool { return n.stalledLogins.Load() == 0 })
 }

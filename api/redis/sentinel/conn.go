@@ -129,7 +129,7 @@ func (c *conn) login(l resp.Login) error {
 		if tcp, ok := c.raw.RemoteAddr().(*net.TCPAddr); ok {
 			call.Address = tcp.AddrPort().Addr().Unmap()
 		}
-		opened, err = c.server.node.OpenKeyspace(c.server.ctx, call, l.User)
+		opened, err = c.server.node.OpenKeyspace(c.raw.Context(), call, l.User)
 	}
 	switch session.CodeOf(err) {
 	case "":

@@ -2,6 +2,7 @@ package sentinel_test
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -40,6 +41,7 @@ type node struct {
 
 	redisClosed    atomic.Int64 // calls of CloseRedisConnections
 	stalenessReads atomic.Int64
+	stalledLogins  atomic.Int64 // see OpenKeyspace
 
 	mu       sync.Mutex
 	notReady error
@@ -97,6 +99,17 @@ func (n *node) Staleness() (age time.Duration, known bool) {
 func (n *node) PeerSentinelAddresses() (peers []string) {
 	n.set(func() { peers = n.peers })
 	return peers
+}
+
+// OpenKeyspace makes the user "stalled" wait, as without a quorum.
+func (n *node) OpenKeyspace(ctx context.Context, c contract.Call, name string) (contract.Keyspace, error) {
+	if name != "stalled" {
+		return n.Server.OpenKeyspace(ctx, c, name)
+	}
+	n.stalledLogins.Add(1)
+	defer n.stalledLogins.Add(-1)
+	<-ctx.Done()
+	return nil, contract.ErrNoQuorum()
 }
 
 func (n *node) applicationKey() string {
