@@ -75,11 +75,12 @@ type Limiter struct {
 	signingSlots          *fairqueue.Semaphore
 	recentConnections     recentConnections
 
-	mu        sync.Mutex
-	all       list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
-	subnets   map[subnetKey]*list.List
-	forwarded forwardedRequests
-	requests  int // connections with isRequest
+	mu          sync.Mutex
+	all         list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
+	subnets     map[subnetKey]*list.List
+	forwarded   forwardedRequests
+	requests    int          // connections with isRequest
+	allocations subnetCounts // connections by Conn.allocation
 }
 
 type subnetKey struct {
@@ -167,6 +168,7 @@ type Conn struct {
 	inAll, inSubnet *list.Element // nil while the connection is pinned, and after its removal
 	subnet          *list.List    // of inSubnet
 	waits           int           // calls of BeginWait without EndWait
+	allocation      netip.Addr    // see occupancy
 	isRequest       bool          // see recountRequestLocked
 	removed         bool
 
@@ -259,7 +261,8 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 	case int(lim.open.Load()) >= lim.limits.Total:
 		victim = lim.forwarded.victim(lim.limits.Total)
 		if victim == nil {
-			victim = lim.chooseVictimOnFullPortLocked(subnet)
+			client := lim.occupancyLocked(lim.sharedAllocation(*c.key.Load()), subnet.Len())
+			victim = lim.chooseVictimOnFullPortLocked(client)
 		}
 		if victim == nil {
 			victim = lim.chooseVictimLocked(subnet)
@@ -286,6 +289,7 @@ func (lim *Limiter) enlistLocked(c *Conn) {
 	}
 	c.subnet = lim.subnets[key]
 	c.inSubnet = c.subnet.PushBack(c)
+	lim.setAllocationLocked(c, clientnet.Allocation(key.subnet))
 	lim.moveToBackLocked(c)
 }
 
@@ -295,6 +299,9 @@ func (lim *Limiter) moveToBackLocked(c *Conn) {
 		return
 	}
 	c.subnet.MoveToBack(c.inSubnet)
+	if c.allocation.IsValid() { // its subnet may have a key by now
+		lim.setAllocationLocked(c, lim.sharedAllocation(*c.key.Load()))
+	}
 	lim.recountRequestLocked(c)
 	switch {
 	case c.isProtectedLocked():
@@ -326,6 +333,7 @@ func (lim *Limiter) delistLocked(c *Conn) {
 		delete(lim.subnets, *c.key.Load())
 	}
 	c.inSubnet = nil
+	lim.setAllocationLocked(c, netip.Addr{})
 	lim.recountRequestLocked(c)
 	lim.removeFromAllLocked(c)
 }

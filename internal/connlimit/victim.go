@@ -10,11 +10,7 @@ const candidateDivisor = 16
 
 func (lim *Limiter) maxCandidates() int { return max(1, lim.limits.Total/candidateDivisor) }
 
-// smallSubnet is the number of connections up to which subnets count as equal. Otherwise a flood with one connection
-// from each of thousands of subnets would displace every ordinary client.
-const smallSubnet = 32
-
-// chooseVictimLocked returns the first candidate whose subnet has the most connections, so that a flood displaces its
+// chooseVictimLocked returns the first candidate with the highest occupancy, so that a flood displaces its
 // own before the idle ones of other clients. It returns nil if all are in use or new.
 func (lim *Limiter) chooseVictimLocked(conns *list.List) (victim *Conn) {
 	now, candidates := time.Now(), lim.maxCandidates()
@@ -24,7 +20,7 @@ func (lim *Limiter) chooseVictimLocked(conns *list.List) (victim *Conn) {
 			continue
 		}
 		candidates--
-		if victim == nil || c.subnet.Len() > max(smallSubnet, victim.subnet.Len()) {
+		if victim == nil || c.occupancyLocked().exceeds(victim.occupancyLocked(), 1) {
 			victim = c
 		}
 	}
@@ -37,36 +33,40 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 	return idle && now.Sub(c.added) >= lim.limits.MinAge
 }
 
-// chooseVictimOnFullPortLocked makes room for a new connection from a subnet, or returns nil.
+// chooseVictimOnFullPortLocked makes room for a new connection of a client, or returns nil.
 //
 // A flood that repeats each evicted request soon has no slow ones, and the only idle connections are those of
-// other clients. So a much smaller subnet displaces a request of the largest, and a similar one displaces nothing.
-func (lim *Limiter) chooseVictimOnFullPortLocked(subnet *list.List) *Conn {
+// other clients. So a much smaller client displaces any request of the largest, and a similar one only a slow request.
+func (lim *Limiter) chooseVictimOnFullPortLocked(client occupancy) *Conn {
+	const muchMore = 2
 	idle, busy := lim.chooseVictimLocked(&lim.all), lim.findDominantRequestLocked()
 	switch {
-	case busy == nil || (idle != nil && idle.subnet.Len() > busy.subnet.Len()/2):
+	case busy == nil || (idle != nil && !busy.occupancyLocked().exceeds(idle.occupancyLocked(), muchMore)):
 		return idle
-	case subnet.Len() <= max(smallSubnet, busy.subnet.Len()/2):
+	case busy.occupancyLocked().exceeds(client, muchMore):
+		return busy
+	case busy.isEvictableLocked(time.Now()):
 		return busy
 	}
 	return nil
 }
 
-// findDominantRequestLocked returns the one among the oldest requests whose subnet is largest. It returns nil if that
-// subnet is small, or if requests take at most half of the port.
+// findDominantRequestLocked returns the one among the oldest requests with the highest occupancy. It returns nil if
+// that is small, or if requests take at most half of the port.
 func (lim *Limiter) findDominantRequestLocked() (oldest *Conn) {
 	if lim.requests <= lim.limits.Total/2 {
 		return nil
 	}
-	most, candidates := smallSubnet, lim.maxCandidates()
+	var most occupancy
+	candidates := lim.maxCandidates()
 	for e := lim.all.Front(); e != nil && candidates > 0; e = e.Next() {
 		c := e.Value.(*Conn)
 		if !c.isRequest {
 			continue
 		}
 		candidates--
-		if c.subnet.Len() > most {
-			most = c.subnet.Len()
+		if client := c.occupancyLocked(); client.exceeds(most, 1) {
+			most = client
 			oldest = c
 		}
 	}

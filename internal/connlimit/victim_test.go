@@ -38,7 +38,25 @@ func TestFullPort_IdleConnectionsOfManySubnetsDisplaceNoRequest(t *testing.T) {
 		p.connect(fmt.Sprint("request ", i), "192.0.2.1").SetInUse(true)
 	}
 	for i := range 51 {
-		p.connect(fmt.Sprint("idle ", i), fmt.Sprintf("10.0.%d.1", i))
+		p.connect(fmt.Sprint("idle ", i), fmt.Sprintf("10.%d.0.1", i))
 	}
 	p.wantClosed("ended", "idle 0")
+}
+
+func TestFullPort_SubnetsWithoutKeyCountAsTheirAllocation(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 140, SlowRequest: time.Hour})
+	for i := range 40 {
+		pooled := p.connect(fmt.Sprint("pool ", i), "10.0.200.1")
+		pooled.SetInUse(true)
+		pooled.MarkAuthenticated("shop")
+		pooled.SetInUse(false)
+	}
+	for i := range 100 {
+		p.connect(fmt.Sprint("flood ", i), fmt.Sprintf("10.0.%d.1", i)).SetInUse(true)
+	}
+	p.connect("repeated", "10.0.1.1")
+	p.connect("with key", "10.0.200.1")
+	p.connect("other allocation", "10.1.0.1")
+	p.wantClosed("repeated", "flood 0", "flood 1")
 }
