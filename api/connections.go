@@ -21,8 +21,8 @@ const maxOperatorConnections = 256
 // stalledWrite is how long a client may leave a response unread before its connection counts as idle.
 const stalledWrite = time.Second
 
-// slowRequest is how long a request may take before its connection counts as idle. To keep 4,096 connections in use
-// with faster ones, a client needs more requests a second than a node serves.
+// slowRequest is how long a request may take before its connection counts as idle. A flood can fill a small port
+// with faster ones; package connlimit then evicts those of the largest client.
 const slowRequest = 250 * time.Millisecond
 
 // tlsListener is tls.NewListener with the limits of package tlslimit. Its inner listener must have a limiter.

@@ -107,7 +107,7 @@ func connectionMetrics(connections *connlimit.Limiter) []prometheus.Collector {
 		}, func() float64 { return float64(connections.Stats().Open) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_http_connections_evicted_total",
-			Help: "Idle connections evicted because a connection limit was reached.",
+			Help: "Connections evicted because a connection limit was reached.",
 		}, func() float64 { return float64(connections.Stats().Evicted) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_http_connections_rejected_total",

@@ -60,7 +60,7 @@ func ErrDenied() error {
 
 // reportUnavailable logs the cause, and returns an error without it.
 func (c *Client) reportUnavailable(cause error) error {
-	if !errors.Is(cause, context.Canceled) { // the browser has left
+	if !errors.Is(cause, context.Canceled) { // a browser that has left says nothing about the provider
 		c.provider.warn("a login through an identity provider failed; check the provider and oidc.issuers", cause)
 	}
 	return &session.Error{Code: session.CodeUnavailable, Field: FieldUnavailable,

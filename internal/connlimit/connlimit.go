@@ -108,7 +108,7 @@ func New(limits Limits) *Limiter {
 // Stats holds the current number of open connections, and counters since New.
 type Stats struct {
 	Open     int
-	Evicted  uint64 // idle connections closed to admit new ones
+	Evicted  uint64 // connections closed to admit new ones
 	Rejected uint64 // new connections closed because all others were in use, for abandoned requests, or by a Backlog
 }
 

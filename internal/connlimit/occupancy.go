@@ -18,7 +18,8 @@ type occupancy struct {
 	ofSubnet     int
 }
 
-// exceeds reports whether o is not small, and has more than factor times the connections of other.
+// exceeds reports whether o is not small, and has more than factor times the connections of other. The factor
+// does not apply if other is small. Subnets of one allocation are compared with each other.
 func (o occupancy) exceeds(other occupancy, factor int) bool {
 	own, others := o.ofSubnet, other.ofSubnet
 	if o.allocation != other.allocation {
