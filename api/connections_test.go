@@ -149,6 +149,12 @@ func TestConnections_EvictUnfinishedBodies(t *testing.T) {
 // A request that waits in the server, for a min_index or in a queue, cannot keep its connection. It also ends with it.
 func TestConnections_EvictWaitingRequests(t *testing.T) {
 	t.Parallel()
+	t.Run("check", func(t *testing.T) { testEvictWaitingRequest(t, http.MethodGet) })
+	t.Run("logout", func(t *testing.T) { testEvictWaitingRequest(t, http.MethodDelete) })
+}
+
+func testEvictWaitingRequest(t *testing.T, method string) {
+	t.Parallel()
 	h := newFixture(t, longTimeouts, func(c *api.Config) { c.MaxConnections = 1 })
 	address := serve(t, h)
 	entered, ended := make(chan struct{}, 2), make(chan struct{}, 2)
@@ -158,7 +164,7 @@ func TestConnections_EvictWaitingRequests(t *testing.T) {
 		ended <- struct{}{}
 		return contract.ErrNoQuorum()
 	})
-	waiting := startRequest(t, address, "GET", "/v1/session", h.user.Reveal(), 0, "")
+	waiting := startRequest(t, address, method, "/v1/session", h.user.Reveal(), 0, "")
 	<-entered
 	_, _ = io.WriteString(waiting, "G") // net/http stops watching the connection
 	testutil.Eventually(t, "a response on a new connection", func() bool {

@@ -90,6 +90,10 @@ type request struct {
 // do sends a request and validates the response against openapi.yaml.
 func (h *fixture) do(r request) *http.Response {
 	h.t.Helper()
+	return h.send(r.build(), r.operator)
+}
+
+func (r request) build() *http.Request {
 	hr := httptest.NewRequest(r.method, r.target, nil)
 	if r.body != "" {
 		hr = httptest.NewRequest(r.method, r.target, strings.NewReader(r.body))
@@ -107,7 +111,7 @@ func (h *fixture) do(r request) *http.Response {
 		}
 		hr.Header.Set(name, value)
 	}
-	return h.send(hr, r.operator)
+	return hr
 }
 
 func (h *fixture) send(r *http.Request, operator bool) *http.Response {

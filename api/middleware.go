@@ -34,8 +34,14 @@ var (
 // errors and panics to problem documents, records metrics and writes the access log.
 func (rt *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
+		r := c.Request()
+		if rt.mayRevoke(r.Method, c.Path()) {
+			ctx, cancel := httpx.WithoutDisconnect(r.Context())
+			defer cancel()
+			c.SetRequest(r.WithContext(ctx))
+		}
 		code := rt.serveRequest(c, next)
-		rt.paceRejection(c.Request(), code)
+		rt.paceRejection(r, code)
 		return nil
 	}
 }
@@ -141,13 +147,13 @@ func (rt *router) writeError(c echo.Context, requestID string, err error) sessio
 	if errors.Is(err, echo.ErrNotFound) {
 		err = cmp.Or(rt.server.disabledFeatureError(c.Request().URL.Path), err)
 	}
-	status, public := httpx.StatusAndPublicError(err)
+	status, public := httpx.StatusAndPublicError(explainDisconnect(c.Request(), err))
 	rt.logInternalError(c, public, err)
 	if c.Response().Committed {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 	switch m := rt.mounted[c.Path()]; {
-	case errors.Is(c.Request().Context().Err(), context.Canceled) && errors.Is(err, fairqueue.ErrShed):
+	case isCanceled(c.Request()) && errors.Is(err, fairqueue.ErrShed):
 		err = c.NoContent(status) // a client that leaves gives up its turn, and must not get a page rendered without one
 	case m != nil:
 		err = rt.writeProtocolError(c, m, status, public, err)

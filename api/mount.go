@@ -121,7 +121,7 @@ func (rt *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 const failureKey = "hydrastore.failure"
 
 func (rt *router) recordProtocolFailure(c echo.Context, err error) {
-	_, public := httpx.StatusAndPublicError(err)
+	_, public := httpx.StatusAndPublicError(explainDisconnect(c.Request(), err))
 	rt.logInternalError(c, public, err)
 	httpx.SetRetryAfter(c, public)
 	c.Set(failureKey, public.Code)

@@ -85,7 +85,8 @@ func (c *Client) SealAttributes(
 	return c.sendAttributePatch(ctx, c.newRequest(http.MethodPatch, "/v1/session/sealed_attributes", options), p)
 }
 
-// Logout revokes the current session. An invalid key is not an error.
+// Logout revokes the current session. An invalid key is not an error. In an HTTP handler, pass
+// context.WithoutCancel of the request's context, or a user who closes the browser can cancel the logout.
 func (c *Client) Logout(ctx context.Context, options ...Option) (session.ResponseMeta, error) {
 	return c.doExpectingNoContent(ctx, c.newRequest(http.MethodDelete, "/v1/session", options))
 }

@@ -43,7 +43,9 @@ func New(providers *idp.Providers, service Service) protocol.Protocol {
 	h := &handler{service: service, providers: providers}
 	return protocol.Protocol{
 		Name: Name, Operations: []string{operationLogout},
-		Routes: []protocol.Route{{Path: Path, Methods: []string{http.MethodPost}, Serve: h.serve, Fail: errorResponse}},
+		Routes: []protocol.Route{
+			{Path: Path, Methods: []string{http.MethodPost}, Revokes: true, Serve: h.serve, Fail: errorResponse},
+		},
 	}
 }
 

@@ -127,14 +127,18 @@ func New(service Service, providers ...*idp.Client) (protocol.Protocol, error) {
 	}
 	for _, one := range pages {
 		p.Operations = append(p.Operations, one.name)
-		p.Routes = append(p.Routes, c.newRoute(one.path, c.pageHandler(one), one.submit != nil))
+		route := c.newRoute(one.path, c.pageHandler(one), one.submit != nil)
+		route.Revokes = true // many forms can end sessions
+		p.Routes = append(p.Routes, route)
 	}
+	logout := c.newRoute(Path+"/logout", c.logOut, true)
+	logout.Revokes = true
 	p.Routes = append(p.Routes,
 		c.newRoute(Path+"/", func(context.Context, *protocol.Request) (protocol.Response, error) {
 			return redirect("", Path), nil
 		}, false),
 		c.newRoute(loginPath, c.handleLogin, true),
-		c.newRoute(Path+"/logout", c.logOut, true),
+		logout,
 	)
 	for _, client := range providers {
 		p.Routes = append(p.Routes, c.newRoute(providerPath(client), c.providerHandler(client), true))

@@ -3,6 +3,7 @@ package idp_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -15,6 +16,8 @@ import (
 	"github.com/hydrastore/hydrastore/api/backchannel"
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -405,7 +408,9 @@ func TestProvider_CanceledRequestsDoNotWaitForDocuments(t *testing.T) {
 				}
 			}
 		})
-		ctx, disconnect := context.WithCancel(t.Context())
+		raw, _ := net.Pipe()
+		conn := connlimit.New(connlimit.Limits{Total: 1}).Add(raw)
+		ctx := httpx.WithLimitedConn(conn.Context(), conn)
 		forms := map[string]string{sitePath: "", "/backchannel-logout": "logout_token=" + f.provider.LogoutToken(nil)}
 		for path, form := range forms {
 			r := httptest.NewRequestWithContext(ctx, http.MethodPost, site+path, strings.NewReader(form))
@@ -417,7 +422,7 @@ func TestProvider_CanceledRequestsDoNotWaitForDocuments(t *testing.T) {
 			}()
 		}
 		testutil.Eventually(t, "the fetch to start", func() bool { return fetches.Load() >= slowFetch })
-		disconnect()
+		conn.Close() // as an eviction does
 		testutil.Eventually(t, "the handlers to return", func() bool { return finished.Load() == 2 })
 		unblock()
 		f.browser().logIn() // the cancellation is not cached

@@ -137,6 +137,10 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		return route(path, p.atRegisteredSite(p.redirectToLoginHost(path), p.requireLogin(path, get)),
 			p.requireLogin(path, post))
 	}
+	revoking := func(r protocol.Route) protocol.Route {
+		r.Revokes = true
+		return r
+	}
 	pages := protocol.Protocol{
 		Name: Name, PerSite: true,
 		Operations: []string{
@@ -145,8 +149,8 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		},
 		Routes: []protocol.Route{
 			route(p.paths.Login, p.showLogin, p.atRegisteredSite(p.showLogin, p.logIn)),
-			route(p.paths.Logout, p.showLogout, p.logOut),
-			accountRoute(p.paths.Devices, p.showDevicesPage, p.changeDevices),
+			revoking(route(p.paths.Logout, p.showLogout, p.logOut)),
+			revoking(accountRoute(p.paths.Devices, p.showDevicesPage, p.changeDevices)),
 			accountRoute(p.paths.Password, p.showPasswordPage, p.changePassword),
 			accountRoute(p.paths.Factors, p.showFactorsPage, p.changeFactors),
 			route(p.paths.Setup, p.atRegisteredSite(p.showLogin, p.showSetupPage),

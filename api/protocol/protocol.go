@@ -46,8 +46,10 @@ type Route struct {
 	// Below also matches all paths below Path.
 	Below   bool
 	Methods []string
+	// Revokes says that a POST can be a logout or revocation. Every POST then continues if its client disconnects.
+	Revokes bool
 	// Serve handles a request. It is called concurrently and must not retain Request.Body. ctx is canceled when the client
-	// disconnects.
+	// disconnects, except as Revokes says.
 	Serve func(ctx context.Context, r *Request) (Response, error)
 	// Fail renders an error returned by Serve, or one that the server raised before calling Serve. It cannot fail.
 	Fail func(f Failure) Response

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log"
 	"net/http"
@@ -83,7 +84,8 @@ func (application) greet(w http.ResponseWriter, r *http.Request) {
 
 func (a application) logOut(w http.ResponseWriter, r *http.Request) {
 	s, _ := middleware.FromContext(r.Context())
-	if _, err := a.service.Logout(r.Context(), client.For(s.Presented)); err != nil {
+	ctx := context.WithoutCancel(r.Context()) // the user may not wait for the response
+	if _, err := a.service.Logout(ctx, client.For(s.Presented)); err != nil {
 		fail(w, err)
 		return
 	}

@@ -76,7 +76,7 @@ func (c *Conn) hasRecentLongTurn() bool {
 
 // AwaitClientTurn must follow the header of each request. It returns at once unless the connection is a trusted proxy's
 // and the header has taken a turn. Otherwise it calls client for the address of the request's client. It returns
-// early if the connection is closed or the request's context is done, which fails the request.
+// early if the connection is closed or the request's context is done.
 func (c *Conn) AwaitClientTurn(ctx context.Context, client func() netip.Addr) {
 	header := c.header.Swap(nil)
 	if header == nil {

@@ -97,9 +97,10 @@ func New(config Config, service Service) protocol.Protocol {
 	r := &handler{config: config, service: service}
 	return protocol.Protocol{
 		Name: Name, Operations: actionNames(),
-		Routes: []protocol.Route{
-			{Path: config.Path, Below: true, Methods: []string{http.MethodPost}, Serve: r.serve, Fail: errorResponse},
-		},
+		Routes: []protocol.Route{{
+			Path: config.Path, Below: true, Methods: []string{http.MethodPost}, Revokes: true,
+			Serve: r.serve, Fail: errorResponse,
+		}},
 	}
 }
 

@@ -63,6 +63,7 @@ func New(c Config, service Service) protocol.Protocol {
 		return protocol.Route{
 			Path:    path,
 			Methods: []string{http.MethodPost, http.MethodGet},
+			Revokes: true,
 			Serve:   h.serveFlatProtocol,
 			Fail:    flatProtocolErrorResponse,
 		}
@@ -71,7 +72,10 @@ func New(c Config, service Service) protocol.Protocol {
 		Name: "livejournal", Operations: supportedRequestModes(),
 		Routes: []protocol.Route{
 			flat(FlatPath), flat(OldFlatPath),
-			{Path: XMLRPCPath, Methods: []string{http.MethodPost}, Serve: h.serveXMLRPC, Fail: xmlrpcErrorResponse},
+			{
+				Path: XMLRPCPath, Methods: []string{http.MethodPost}, Revokes: true,
+				Serve: h.serveXMLRPC, Fail: xmlrpcErrorResponse,
+			},
 		},
 	}
 }

@@ -43,7 +43,9 @@ func New(path string, service Service) protocol.Protocol {
 	r := &handler{service: service}
 	return protocol.Protocol{
 		Name: Name, Operations: methodNames(),
-		Routes: []protocol.Route{{Path: path, Methods: []string{http.MethodPost}, Serve: r.serve, Fail: errorResponse}},
+		Routes: []protocol.Route{
+			{Path: path, Methods: []string{http.MethodPost}, Revokes: true, Serve: r.serve, Fail: errorResponse},
+		},
 	}
 }
 

@@ -17,6 +17,21 @@ func WithLimitedConn(ctx context.Context, conn *connlimit.Conn) context.Context 
 	return context.WithValue(ctx, limitedConnKey{}, conn)
 }
 
+// WithoutDisconnect returns a context for a request that continues after its client has left. It still ends when the
+// server closes the connection, because an evicted one counts towards no limit. The caller must call cancel.
+func WithoutDisconnect(request context.Context) (ctx context.Context, cancel context.CancelFunc) {
+	ctx, cancelRequest := context.WithCancel(context.WithoutCancel(request))
+	conn, isLimited := request.Value(limitedConnKey{}).(*connlimit.Conn)
+	if !isLimited {
+		return ctx, cancelRequest
+	}
+	stop := context.AfterFunc(conn.Context(), cancelRequest)
+	return ctx, func() {
+		stop()
+		cancelRequest()
+	}
+}
+
 // WaitForClient lets the connection limit evict the request's connection, until the caller calls done.
 func WaitForClient(r *http.Request) (done func()) {
 	conn, _ := r.Context().Value(limitedConnKey{}).(*connlimit.Conn)
