@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -68,6 +69,7 @@ func (b *ownerBacklog) add(writer *authenticatedApp, key unparsedKey) {
 		return
 	}
 	if !fairqueue.MayTakeSlot(q.bytes, b.free-key.backlogBytes()) {
+		writer.Report(session.IncidentOverloaded, "recording the user of a session")
 		b.logDropped(writer, "too many keys are waiting")
 		return
 	}

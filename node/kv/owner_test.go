@@ -3,6 +3,7 @@ package kv_test
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -65,6 +66,30 @@ func TestOwner_IsRecordedAfterOverload(t *testing.T) {
 	})
 }
 
+func TestOwner_DisabledUsersKeyIsDeletedAfterOverload(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		shop := openDjangoKeyspace(t, s, "shop")
+		if _, err := s.UpdateUser(t.Context(), operator, "shop/42", session.UserChange{Disabled: new(true)}); err != nil {
+			t.Fatal(err)
+		}
+		wantSessions := func(when string, want int) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			application, _, err := s.GetApplication(t.Context(), operator, "shop")
+			if err != nil || application.Sessions != want {
+				t.Errorf("%s: got %d sessions and %v, want %d", when, application.Sessions, err, want)
+			}
+		}
+		endOverload := kv.HoldOwnerSlots(t, shop)
+		appendSessions(t, shop, 3)
+		wantSessions("without a slot", 3)
+		endOverload()
+		wantSessions("after the overload", 0)
+	})
+}
+
 func TestOwner_FullBacklogIsLoggedAndSparesOtherApplications(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -85,6 +110,11 @@ func TestOwner_FullBacklogIsLoggedAndSparesOtherApplications(t *testing.T) {
 		}
 		if want := `application=shop reason="too many keys are waiting"`; !strings.Contains(log.String(), want) {
 			t.Errorf("got the log %q, want %s", &log, want)
+		}
+		application, _, err := s.GetApplication(t.Context(), operator, "shop")
+		isDrop := func(i session.Incident) bool { return i.Detail == "recording the user of a session" }
+		if err != nil || !slices.ContainsFunc(application.Usage.Incidents, isDrop) {
+			t.Errorf("got the incidents %v and %v, want the dropped updates", application.Usage.Incidents, err)
 		}
 	})
 }
