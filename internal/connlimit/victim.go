@@ -12,11 +12,15 @@ func (lim *Limiter) maxCandidates() int { return max(1, lim.limits.Total/candida
 
 // chooseVictimLocked returns the first candidate with the highest occupancy, so that a flood displaces its
 // own before the idle ones of other clients. It returns nil if all are in use or new.
-func (lim *Limiter) chooseVictimLocked(conns *list.List) (victim *Conn) {
+func (lim *Limiter) chooseVictimLocked(conns *list.List) *Conn {
+	return lim.chooseVictimAmongLocked(conns, func(*Conn) bool { return true })
+}
+
+func (lim *Limiter) chooseVictimAmongLocked(conns *list.List, isCandidate func(*Conn) bool) (victim *Conn) {
 	now, candidates := time.Now(), lim.maxCandidates()
 	for e := conns.Front(); e != nil && candidates > 0; e = e.Next() {
 		c := e.Value.(*Conn)
-		if !c.isEvictableLocked(now) {
+		if !isCandidate(c) || !c.isEvictableLocked(now) {
 			continue
 		}
 		candidates--
@@ -39,7 +43,7 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 // other clients. So a much smaller client displaces any request of the largest, and a similar one only a slow request.
 func (lim *Limiter) chooseVictimOnFullPortLocked(client occupancy) *Conn {
 	const muchMore = 2
-	idle, busy := lim.chooseVictimLocked(&lim.all), lim.findDominantRequestLocked()
+	idle, busy := lim.chooseIdleVictimLocked(), lim.findDominantRequestLocked()
 	switch {
 	case busy == nil || (idle != nil && !busy.occupancyLocked().exceeds(idle.occupancyLocked(), muchMore)):
 		return idle
@@ -49,6 +53,18 @@ func (lim *Limiter) chooseVictimOnFullPortLocked(client occupancy) *Conn {
 		return busy
 	}
 	return nil
+}
+
+// chooseIdleVictimLocked prefers the subnets without a recent valid key while they have most of the port. Beside a
+// flood of new connections, the longest-idle ones can all belong to a service's pool.
+func (lim *Limiter) chooseIdleVictimLocked() *Conn {
+	if lim.allocations.total > lim.limits.Total/2 {
+		hasNoKey := func(c *Conn) bool { return c.allocation.IsValid() }
+		if victim := lim.chooseVictimAmongLocked(&lim.all, hasNoKey); victim != nil {
+			return victim
+		}
+	}
+	return lim.chooseVictimLocked(&lim.all)
 }
 
 // findDominantRequestLocked returns the one among the oldest requests with the highest occupancy. It returns nil if

@@ -60,3 +60,20 @@ func TestFullPort_SubnetsWithoutKeyCountAsTheirAllocation(t *testing.T) {
 	p.connect("other allocation", "10.1.0.1")
 	p.wantClosed("repeated", "flood 0", "flood 1")
 }
+
+func TestFullPort_FloodWithoutKeySparesPoolOfUpToHalf(t *testing.T) {
+	t.Parallel()
+	for pool, want := range map[int]string{49: "flood 0", 50: "pool 0"} {
+		p := newPort(t, connlimit.Limits{Total: 100})
+		for i := range pool {
+			pooled := p.connect(fmt.Sprint("pool ", i), "198.51.100.1")
+			pooled.SetInUse(true)
+			pooled.MarkAuthenticated("shop")
+			pooled.SetInUse(false)
+		}
+		for i := range 101 - pool {
+			p.connect(fmt.Sprint("flood ", i), fmt.Sprintf("10.%d.0.1", i))
+		}
+		p.wantClosed(want)
+	}
+}
