@@ -1,6 +1,7 @@
 package main
 
 import (
+	"runtime/debug"
 	"testing"
 	"time"
 )
@@ -53,6 +54,18 @@ func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 		}
 		if got, _ := h.observe(stats); got != c.ordinary {
 			t.Errorf("%s: GOGC is %d afterwards, want %d", name, got, c.ordinary)
+		}
+	}
+}
+
+func TestMemoryLimit_LeavesRoomForExecutable(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	original := debug.SetMemoryLimit(-1) // only reads it
+	defer debug.SetMemoryLimit(original)
+	for nodeMiB, want := range map[int64]int64{128: 96, 256: 192, 1024: 896, 8192: 7936} {
+		setMemoryLimit(nodeMiB << 20)
+		if got := debug.SetMemoryLimit(-1) >> 20; got != want {
+			t.Errorf("a node with %d MiB: got %d MiB, want %d", nodeMiB, got, want)
 		}
 	}
 }
