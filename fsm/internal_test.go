@@ -27,3 +27,9 @@ func (m *Machine) PackAll() {
 
 // SpareRecordBytes returns the memory that PackAll would release.
 func (m *Machine) SpareRecordBytes() int64 { return stateOf(m).spareRecordBytes() }
+
+// UserMemoryBytes returns the accounted bytes outside applications.
+func (m *Machine) UserMemoryBytes() int64 {
+	used, _ := stateOf(m).userMemory(nil)
+	return used
+}

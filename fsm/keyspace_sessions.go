@@ -14,10 +14,11 @@ type sessionKeys struct{ s *state }
 func (k sessionKeys) describe(slot sessionSlot) appdb.Session {
 	s := k.s
 	r := s.sessions.at(slot)
-	x := s.sessions.optionalFieldsOf(r)
+	fields := s.arena.Get(r.optional)
+	x := parseOptionalFields(fields)
 	return appdb.Session{
 		Ref: appdb.SessionRef(slot), Group: x.group, Seq: r.seq, Key: r.key, Name: x.name, User: s.users.name(r.user),
-		Value: s.arena.Get(x.value), CreatedMS: r.createdMS, AccessMS: x.accessMS,
+		Value: s.arena.Get(x.value), CreatedMS: r.createdMS, AccessMS: x.accessMS, FieldsLength: len(fields),
 		Timer: appdb.Timer{UsedMS: r.lastUseMS, TTLMS: x.idleMS, WindowMS: x.windowMS},
 	}
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -15,16 +16,22 @@ func (m *Machine) MinMemoryNode() NodeMemory {
 
 // MemoryBytes returns the accounted bytes of the state. They are the same on all nodes at the same index.
 func (m *Machine) MemoryBytes() int64 {
-	return withReadLock(m, func(s *state) int64 {
-		total, _ := s.applications.MemoryBytes()
-		return total
-	})
+	return withReadLock(m, func(s *state) int64 { return s.applications.MemoryBytes().Total })
 }
 
 func (s *state) sessionAndUserBytes() int64 {
 	users := s.users.count()
 	pinBytes := int64(s.users.bySubject.Len()) * pinIndexBytes
 	return s.arena.Bytes + int64(s.sessions.n)*budget.SessionRecordBytes + int64(users)*budget.UserRecordBytes + pinBytes
+}
+
+// adjustApplicationBytes adds a user to (delta = 1) or removes it from (delta = -1) the memory of applications, if it
+// has no account, second factor or native session.
+func (us *userTable) adjustApplicationBytes(slot userSlot, delta int64) {
+	hasNativeSessions := us.links.At(slot).chargedKiB != [2]uint32{}
+	if !hasNativeSessions && !us.at(slot).outlivesSessions() {
+		us.applicationBytes += delta * (budget.UserRecordBytes + mem.BlobSize(len(us.name(slot))))
+	}
 }
 
 // UserMemoryUsage returns the fraction of their part of the budget that users and native sessions hold, or 0 if there
@@ -35,7 +42,7 @@ func (m *Machine) UserMemoryUsage() float64 {
 		if available == 0 {
 			return 0
 		}
-		return float64(max(0, used)) / float64(available) // applications can be charged more than they hold
+		return float64(used) / float64(available)
 	})
 }
 
@@ -43,9 +50,11 @@ func (m *Machine) UserMemoryUsage() float64 {
 // quotas leave for it. That is at least budget.Table.MinUsersBytes, even while applications exceed quotas that have
 // shrunk. changed is as for appdb.Table.ReservedBytes.
 func (s *state) userMemory(changed *session.Application) (used, available int64) {
-	total, ofApplications := s.applications.MemoryBytes()
-	reserved := max(ofApplications, s.applications.ReservedBytes(changed))
-	return total - ofApplications, s.budget.Bytes() - min(reserved, s.budget.ApplicationBytes())
+	bytes := s.applications.MemoryBytes()
+	reserved := max(bytes.Charged, s.applications.ReservedBytes(changed))
+	// Subtracting the charge would lend users its excess, and the end of an application's sessions would recall that.
+	used = bytes.Total - bytes.Held - s.users.applicationBytes
+	return used, s.budget.Bytes() - min(reserved, s.budget.ApplicationBytes())
 }
 
 // checkMemoryGrowth returns an error if adding bytes of non-application data would exceed its part of the budget.

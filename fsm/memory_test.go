@@ -68,8 +68,11 @@ func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
 				l.clock += h.advance()
 				noteVersions(h, l.apply(h.entry()...))
 			}
-			want := l.m.MemoryBytes()
+			want, wantOfUsers := l.m.MemoryBytes(), l.m.UserMemoryBytes()
 			l.reinstall()
+			if got := l.m.UserMemoryBytes(); got != wantOfUsers {
+				t.Fatalf("seed %d, entry %d: users have %d bytes after a restore, want %d", seed, l.index, got, wantOfUsers)
+			}
 			if l.m.MemoryBytes() != want {
 				t.Fatalf("seed %d, entry %d: got %d bytes after a restore, want %d", seed, l.index, l.m.MemoryBytes(), want)
 			}

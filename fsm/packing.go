@@ -47,7 +47,7 @@ func (m *Machine) packRecords() {
 	if s.SnapshotGen != 0 || !s.hasSparsePool() {
 		return
 	}
-	accounted, _ := s.applications.MemoryBytes()
+	accounted := s.applications.MemoryBytes().Total
 	for packs := 0; packs < maxPacksPerEntry && s.hasSparsePool(); packs += packsPerLock {
 		if packs >= minPacksPerEntry && accounted+s.spareRecordBytes() <= s.bytesAfterPacking {
 			break

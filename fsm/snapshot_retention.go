@@ -69,7 +69,7 @@ func newHold(m *Machine, content *snapshotContent) *snapshotHold {
 		records:  int64(s.sessions.n + s.applications.KeyRecordCount()),
 		progress: make(chan struct{}, 1), content: content,
 	}
-	h.stateBytes, _ = s.applications.MemoryBytes()
+	h.stateBytes = s.applications.MemoryBytes().Total
 	h.totalBytes = h.stateBytes
 	if m.heapBytes != nil {
 		h.overheadBytes = max(0, m.heapBytes()-h.stateBytes)
@@ -183,7 +183,7 @@ func (m *Machine) boundRetention() {
 	if len(s.holds) == 0 || s.budget.Bytes() == 0 {
 		return
 	}
-	accounted, _ := s.applications.MemoryBytes()
+	accounted := s.applications.MemoryBytes().Total
 	freeBytes := s.budget.Bytes() - accounted + s.budget.SnapshotBytes()
 	for _, h := range s.holds {
 		retained, limit := s.retainedBytes()-h.retainedFrom, max(minRetentionBytes, freeBytes-h.fragmentedBytes)
@@ -205,7 +205,7 @@ func (s *state) retainedBytes() int64 {
 
 // discardContent runs discard, which empties the state, and counts the old content as retained by running snapshots.
 func (s *state) discardContent(discard func()) {
-	accounted, _ := s.applications.MemoryBytes()
+	accounted := s.applications.MemoryBytes().Total
 	retained := s.retainedBytes() + accounted
 	discard()
 	s.discardedBytes += retained - s.retainedBytes()

@@ -69,6 +69,8 @@ type userTable struct {
 	withoutAccount int
 	serial         uint64
 
+	applicationBytes int64 // see adjustApplicationBytes
+
 	pinned userSlot // the user logging in, kept even if its last session is removed
 
 	orphans *btree.BTreeG[orphanUser]
@@ -189,6 +191,7 @@ func (us *userTable) store(rec userRec, name []byte) userSlot {
 
 // adjustCounts adds a record to (n = 1) or removes it from (n = -1) the counters and the account list.
 func (us *userTable) adjustCounts(slot userSlot, delta int) {
+	us.adjustApplicationBytes(slot, int64(delta))
 	rec := us.at(slot)
 	if rec.secondFactors != 0 && delta > 0 {
 		us.enrolled.ReplaceOrInsert(accountIndexKey{slot: slot})

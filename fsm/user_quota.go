@@ -43,8 +43,14 @@ func (s *state) chargeWithAttributesKiB(r *sessionRec, attributes []byte) int64 
 // adjustCharges adds a session to (delta = 1) or removes it from (delta = -1) the quotas of its user and its service.
 func (s *state) adjustCharges(r *sessionRec, delta int64) {
 	s.sessions.adjustServiceCharge(r, delta)
-	charged := &s.users.links.At(r.user).chargedKiB[permanenceIndex(r.isPermanent())]
-	*charged = uint32(int64(*charged) + delta*s.chargeKiB(r))
+	s.users.addCharge(r.user, r.isPermanent(), delta*s.chargeKiB(r))
+}
+
+func (us *userTable) addCharge(slot userSlot, permanent bool, kib int64) {
+	us.adjustApplicationBytes(slot, -1)
+	charged := &us.links.At(slot).chargedKiB[permanenceIndex(permanent)]
+	*charged = uint32(int64(*charged) + kib)
+	us.adjustApplicationBytes(slot, 1)
 }
 
 // userExcessKiB returns by how much a user would exceed a quota after growing by growthKiB. It is not positive if the

@@ -311,6 +311,44 @@ func TestMemoryBudget_ApplicationPaysForNamesOfItsUsers(t *testing.T) {
 	}
 }
 
+func TestMemoryBudget_ApplicationLendsUsersNoMemory(t *testing.T) {
+	t.Parallel()
+	for realm, prefix := range map[string]string{"": "shop/", session.ClusterRealm: ""} {
+		a := &shop{log: newLog(t, fsm.Options{}), name: "shop", ids: 100}
+		settings := application("shop", 0)
+		settings.Settings.Realm = realm
+		a.must(putApplication(settings))
+		a.must(reportMemory(smallNodeBytes, ""))
+		a.must(putUser(account("ann", "a hash", fsmpb.Role_ROLE_USER)))
+		a.must(create(trustedLogin(5000, "bob")))
+		if got, want := a.m.UserMemoryBytes(), a.m.MemoryBytes(); got != want {
+			t.Errorf("beside an empty application, users have %d of %d bytes", got, want)
+		}
+		before := a.m.UserMemoryUsage()
+		wantUnchanged := func(step string) {
+			t.Helper()
+			if got := a.m.UserMemoryUsage(); got != before {
+				t.Errorf("realm %q: %s changed the usage of the users' memory from %v to %v", realm, step, before, got)
+			}
+		}
+		owners := []string{"", prefix + "ann", prefix + "bob", prefix + "eve"}
+		for n := 1; n <= 100; n++ {
+			a.done(setText(n, "cart", owners[n%len(owners)]))
+			a.done(operation("expire", sessionKey(n), fmt.Sprint(n*n*n*100)))
+		}
+		wantUnchanged("the sessions")
+		a.must(create(trustedLogin(5001, "eve")))
+		a.must(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(5001)), Caller: system()}))
+		wantUnchanged("a native session that has ended")
+		a.reinstall()
+		wantUnchanged("a restore")
+		for n := 1; n <= 100; n++ {
+			a.done(operation("del", sessionKey(n)))
+		}
+		wantUnchanged("the logouts")
+	}
+}
+
 func TestMemoryBudget_NewApplicationLeavesMemoryOfUsers(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})

@@ -77,7 +77,8 @@ type Application struct {
 	groups                                     [databaseCount]*group // nil = the database has never had a session
 	anonymous                                  anonymousSessions
 	sessions, userSessions, unreadableSessions int
-	sessionBytes                               int64
+	sessionBytes                               int64 // see Session.size
+	heldSessionBytes                           int64 // see Session.heldBytes
 }
 
 // Settings returns the current settings.

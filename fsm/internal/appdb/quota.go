@@ -34,20 +34,31 @@ func (o *overlay) plainKeyLimit(quota, growth int64) int64 {
 // maxExtraEviction bounds the bytes that a write evicts beyond its own need after the quota was lowered.
 const maxExtraEviction = 256 << 10
 
+// MemoryBytes are accounted bytes.
+type MemoryBytes struct {
+	Total int64 // of the whole state
+	// Held is the part of Total that the applications' keys take, without the records of their users.
+	Held int64
+	// Charged counts against the applications' quotas. It assumes a user for each session key, so it can exceed Total.
+	Charged int64
+}
+
 // memoryUse sums up the accounted bytes, and the quotas that applications have.
 type memoryUse struct {
-	total, applications int64
-	requested           int64 // sum of the applications' MaxMemoryBytes, each capped at the budget for all applications
-	sharing             int64 // applications without MaxMemoryBytes
+	MemoryBytes
+	requested int64 // sum of the applications' MaxMemoryBytes, each capped at the budget for all applications
+	sharing   int64 // applications without MaxMemoryBytes
 }
 
 func (t *Table) memoryUse() memoryUse {
-	u := memoryUse{total: t.sessions.MemoryBytes()}
+	u := memoryUse{MemoryBytes: MemoryBytes{Total: t.sessions.MemoryBytes()}}
 	pool := t.budget.ApplicationBytes()
 	for _, a := range t.applications {
 		plain := a.plainKeyBytes()
-		u.total += plain + int64(a.sessions-a.userSessions)*anonymousIndexBytes
-		u.applications += plain + a.sessionBytes
+		outsideSessionTable := plain + int64(a.sessions-a.userSessions)*anonymousIndexBytes
+		u.Total += outsideSessionTable
+		u.Held += outsideSessionTable + a.heldSessionBytes
+		u.Charged += plain + a.sessionBytes
 		u.requested += min(a.settings.MaxMemoryBytes, pool)
 		if a.settings.MaxMemoryBytes == 0 {
 			u.sharing++
@@ -56,11 +67,8 @@ func (t *Table) memoryUse() memoryUse {
 	return u
 }
 
-// MemoryBytes returns the accounted bytes of the whole state, and the part of them that applications hold.
-func (t *Table) MemoryBytes() (total, applications int64) {
-	u := t.memoryUse()
-	return u.total, u.applications
-}
+// MemoryBytes returns the accounted bytes of the whole state, and of all applications.
+func (t *Table) MemoryBytes() MemoryBytes { return t.memoryUse().MemoryBytes }
 
 // ReservedBytes returns the sum of the applications' shares, which other data must leave free. changed, unless it is
 // nil, is counted in place of the application of that name.
@@ -86,7 +94,7 @@ func (t *Table) quota(u memoryUse, a *Application) int64 {
 		return a.settings.MaxMemoryBytes
 	}
 	share := u.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
-	return max(1, min(share, budget-u.total+a.memoryBytes()))
+	return max(1, min(share, budget-u.Total+a.memoryBytes()))
 }
 
 // share returns the part of pool, the budget of all applications, for one that requests maxBytes; 0 = an equal share.

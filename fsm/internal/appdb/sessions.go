@@ -3,7 +3,9 @@ package appdb
 import (
 	"iter"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/compress"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -75,6 +77,8 @@ type Session struct {
 	CreatedMS int64
 	AccessMS  int64 // see Sessions.RecordAccess; 0 = none
 	Timer     Timer
+	// FieldsLength is the length in bytes of the blob that holds Name, AccessMS and the TTL.
+	FieldsLength int
 }
 
 // Timer is the TTL of a session key, in milliseconds. The key expires at UsedMS + TTLMS + WindowMS.
@@ -146,6 +150,7 @@ func (t *Table) adjustCounts(s Session, delta int) {
 	g := t.groups[s.Group]
 	g.app.sessions += delta
 	g.app.sessionBytes += int64(delta) * s.size()
+	g.app.heldSessionBytes += int64(delta) * s.heldBytes()
 	if !t.isAnonymous(s) {
 		g.app.userSessions += delta
 	}
@@ -194,6 +199,11 @@ func (t *Table) isAnonymous(s Session) bool {
 func (s Session) isUnreadable() bool { return s.Value.Tag()&unreadableBit != 0 }
 
 func (s Session) size() int64 { return sessionSize(len(s.Name), string(s.User), s.Value) }
+
+// heldBytes returns the part of Sessions.MemoryBytes that the session takes, without its user.
+func (s Session) heldBytes() int64 {
+	return budget.SessionRecordBytes + mem.BlobSize(s.FieldsLength) + mem.BlobSize(len(s.Value))
+}
 
 func (t *Table) idOf(s Session) keyID { return keyID{t.groups[s.Group].DB, s.Key} }
 
