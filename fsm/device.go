@@ -121,7 +121,8 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	case s.sessions.isKeyTaken(successor):
 		return reject.ConcurrentChange("successor_hash")
 	}
-	if err := s.checkSessionGrowth(s.sessions.at(slot), len(c.Secret)+len(c.PublicKey)+retiredKeyBytes); err != nil {
+	growth := len(c.Secret) + len(c.PublicKey) + renewedHistoryBytes
+	if err := s.checkSessionGrowth(s.sessions.at(slot), growth); err != nil {
 		return err
 	}
 	s.setSessionActor(slot, c.Address)
@@ -132,7 +133,9 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	x.device = deviceFields{
 		keyExpiryMS: s.ClockMS + c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(slices.Concat(c.Secret, c.PublicKey)),
 	}
+	s.sessions.adjustRenewalReserve(rec, -1)
 	rec.flags |= sessionNeedsDevice
+	s.sessions.adjustRenewalReserve(rec, 1)
 	s.sessions.setOptionalFields(rec, x)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
 	s.emitSessionEvent(slot, Event{Kind: EventDeviceBound})
@@ -145,6 +148,22 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 func (s *state) canBindDevice(slot sessionSlot) bool {
 	r := s.sessions.at(slot)
 	return !r.isPermanent() && !s.sessions.isDeviceBound(slot) && s.policies.at(r.policy).DeviceBound != session.DeviceOff
+}
+
+// renewedHistoryBytes is the length of the key history after a renewal without free memory: a time and two keys.
+const renewedHistoryBytes = 8 + 2*retiredKeyBytes
+
+// adjustRenewalReserve adds a session to (delta = 1) or removes it from (delta = -1) the accounted bytes by which its
+// key history can still grow. A renewal cannot be rejected, so it must need no free memory.
+func (ss *sessionTable) adjustRenewalReserve(r *sessionRec, delta int64) {
+	if !r.requiresDeviceBinding() {
+		return
+	}
+	reserve := mem.BlobSize(renewedHistoryBytes)
+	if r.keyHistory != 0 {
+		reserve -= mem.BlobSize(len(ss.arena.Get(r.keyHistory)))
+	}
+	ss.renewalReserveBytes += delta * max(0, reserve)
 }
 
 // rotateByDevice issues a bound session's next key. It emits no audit event, because it happens every few minutes.

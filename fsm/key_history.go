@@ -106,8 +106,10 @@ func (ss *sessionTable) setKeyHistory(slot sessionSlot, p *keyHistory) {
 		p.authMS = 0
 	}
 	ss.adjustServiceCharge(rec, -1)
+	ss.adjustRenewalReserve(rec, -1)
 	ss.arena.Replace(&rec.keyHistory, p.encode())
 	ss.adjustServiceCharge(rec, 1)
+	ss.adjustRenewalReserve(rec, 1)
 	ss.scheduleGraceExpiry(slot, p)
 }
 

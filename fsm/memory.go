@@ -20,9 +20,9 @@ func (m *Machine) MemoryBytes() int64 {
 }
 
 func (s *state) sessionAndUserBytes() int64 {
-	users := s.users.count()
-	pinBytes := int64(s.users.bySubject.Len()) * pinIndexBytes
-	return s.arena.Bytes + int64(s.sessions.n)*budget.SessionRecordBytes + int64(users)*budget.UserRecordBytes + pinBytes
+	sessionBytes := int64(s.sessions.n)*budget.SessionRecordBytes + s.sessions.renewalReserveBytes
+	userBytes := int64(s.users.count())*budget.UserRecordBytes + int64(s.users.bySubject.Len())*pinIndexBytes
+	return s.arena.Bytes + sessionBytes + userBytes
 }
 
 // adjustApplicationBytes adds a user to (delta = 1) or removes it from (delta = -1) the memory of applications, if it

@@ -157,6 +157,37 @@ func TestServiceQuota_BoundsRegrowthOfKeyHistories(t *testing.T) {
 	s.wantRoomForOthers()
 }
 
+func TestServiceQuota_CoversRenewalsOfDevices(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	policy := timers(serviceNames[greedyKey], 60_000, 0, 0)
+	policy.DeviceBound = fsmpb.DeviceBinding_DEVICE_BINDING_OFFER
+	s.must(putPolicy(policy))
+	empty := s.m.MemoryBytes()
+	var logins, bound []int
+	for s.fits(s.loginBy(greedyKey)) {
+		id := s.last
+		logins = append(logins, id)
+		if s.fits(bind(bindDevice(id, s.nextKey()))) {
+			bound = append(bound, id)
+		}
+	}
+	full := s.m.MemoryBytes()
+	s.reinstall()
+	for _, id := range bound {
+		s.must(byDevice(id, id+1, s.nextKey()))
+	}
+	if got := s.m.MemoryBytes(); got != full || len(bound) == 0 {
+		t.Errorf("%d renewals have added %d bytes", len(bound), got-full)
+	}
+	for _, id := range logins {
+		s.must(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(id)), Caller: system()}))
+	}
+	if got := s.m.MemoryBytes(); got != empty {
+		t.Errorf("the revoked sessions have left %d bytes", got-empty)
+	}
+}
+
 func TestServiceQuota_IsReleasedWithTheSessions(t *testing.T) {
 	t.Parallel()
 	s := newServices(t)

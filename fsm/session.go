@@ -101,7 +101,8 @@ type sessionTable struct {
 	revoked                                int // covered by a bulk revocation, not permanent
 	permanentRevoked                       int // covered by a bulk revocation, permanent
 
-	serviceBytes [math.MaxUint8 + 1]int64 // by policy; see adjustServiceCharge
+	serviceBytes        [math.MaxUint8 + 1]int64 // by policy; see adjustServiceCharge
+	renewalReserveBytes int64                    // see adjustRenewalReserve
 }
 
 // clear discards all sessions. Sequence numbers continue.
