@@ -33,4 +33,7 @@ func (n *Node) collectWebhookMetrics(out metric.SampleWriter) {
 	out.Gauge("webhook_failing_seconds",
 		"How long the webhook's receiver has been failing to accept the next event; 0 when it is healthy.",
 		m.Failing.Seconds())
+	out.Gauge("webhook_lag_seconds",
+		"Age of the event that this node is sending to the webhook's receiver; 0 if there is none.",
+		m.Lag.Seconds())
 }

@@ -48,7 +48,8 @@ type Sender struct {
 	http    *http.Client
 
 	delivered, failed atomic.Uint64
-	failing           atomic.Int64 // Unix seconds of the first consecutive failure; 0 = healthy
+	failing           atomic.Int64              // Unix seconds of the first consecutive failure; 0 = healthy
+	sending           atomic.Pointer[time.Time] // the time of the event that is being delivered, or nil
 
 	mu       sync.Mutex
 	position session.EventID // the receiver has everything up to here
@@ -202,6 +203,8 @@ func (s *Sender) deliverWithRetry(ctx context.Context, e *session.Event) bool {
 	if e.Kind == session.EventReset { // a reset event has no id, but retries need a stable one
 		id = "reset:" + string(s.resumeEventID())
 	}
+	s.sending.Store(new(e.Time))
+	defer s.sending.Store(nil)
 	var warned time.Time
 	for wait := minRetryDelay; ; wait = min(2*wait, maxRetryDelay) {
 		err := s.postEvent(ctx, id, e)
@@ -239,6 +242,7 @@ func errorWithoutURL(err error) string {
 type Metrics struct {
 	Delivered, Failed uint64
 	Failing           time.Duration // how long the receiver has been failing; 0 = healthy
+	Lag               time.Duration // the age of the event that is being delivered; 0 = none
 }
 
 // Metrics returns the current values.
@@ -246,6 +250,9 @@ func (s *Sender) Metrics() Metrics {
 	m := Metrics{Delivered: s.delivered.Load(), Failed: s.failed.Load()}
 	if since := s.failing.Load(); since != 0 {
 		m.Failing = time.Since(time.Unix(since, 0))
+	}
+	if at := s.sending.Load(); at != nil && !at.IsZero() {
+		m.Lag = max(0, time.Since(*at))
 	}
 	return m
 }

@@ -169,6 +169,28 @@ func TestSender_StoresStartBeforeFirstEvent(t *testing.T) {
 	running.Wait()
 }
 
+func TestSender_ReportsLagOnlyDuringDelivery(t *testing.T) {
+	t.Parallel()
+	server := nodetest.New(t, nodetest.Options{})
+	admin := server.AddUser(t, "root", "correct horse battery staple", session.RoleAdmin)
+	slow, respond := context.WithCancel(t.Context())
+	defer respond()
+	listener := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-slow.Done() }))
+	t.Cleanup(listener.Close)
+	sender := webhook.New(webhook.Config{
+		URL: listener.URL, Secrets: [][]byte{make([]byte, 32)}, Logger: slog.New(slog.DiscardHandler),
+	}, singleServer{server})
+	var running sync.WaitGroup
+	running.Go(func() { sender.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	testutil.Eventually(t, "a lag", func() bool {
+		_, err := server.Services.Login(t.Context(), contract.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
+		return err == nil && sender.Metrics().Lag > 0
+	})
+	respond()
+	testutil.Eventually(t, "the end of the lag", func() bool { return sender.Metrics().Lag == 0 })
+}
+
 func TestValidateURL_RequiresHTTPSOrLoopback(t *testing.T) {
 	t.Parallel()
 	for url, good := range map[string]bool{
