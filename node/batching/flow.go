@@ -16,6 +16,7 @@ const (
 	groupRequests    = "requests"     // all other requests by REST, forward auth, pages and compatibility protocols
 	groupTouches     = "touches"      // in no queue; see TouchFlow
 	groupCluster     = "cluster"      // the nodes' own writes, such as queued touches, and those of operators
+	groupBackground  = "background"   // the nodes' writes that an application causes: incidents and reclassification
 	groupRemovals    = "removals"     // see WithRemovalWork
 )
 
@@ -73,6 +74,10 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 		return Flow{Group: groupUnknownKeys}
 	case isRevocation(c):
 		return Flow{Group: groupRevocations, Owner: owner, ServicePolicy: policy}
+	case len(c.GetTransact().GetIncidents()) > 0:
+		return Flow{Group: groupBackground, Owner: owner}
+	case caller.GetSystem() && c.GetTransact() != nil:
+		return Flow{Group: groupBackground, Owner: fsm.KeyOwner{Name: c.GetTransact().GetApplication(), IsApplication: true}}
 	case caller.GetSystem() || isMaintenance(c) || isChunkOfImport(c, m):
 		return Flow{Group: groupCluster}
 	case owner.IsApplication:
@@ -155,9 +160,7 @@ func isChunkOfImport(c *fsmpb.Command, m *fsm.Machine) bool {
 
 // isMaintenance reports whether a node submits the command by itself, regularly.
 func isMaintenance(c *fsmpb.Command) bool {
-	switch kind := c.Kind.(type) {
-	case *fsmpb.Command_Transact:
-		return len(kind.Transact.GetIncidents()) > 0
+	switch c.Kind.(type) {
 	case *fsmpb.Command_NoOp, *fsmpb.Command_TouchBatch, *fsmpb.Command_HoldLease, *fsmpb.Command_ReportMemory,
 		*fsmpb.Command_RevalidateSession, *fsmpb.Command_ReplaceSealed:
 		return true

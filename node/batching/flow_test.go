@@ -58,3 +58,23 @@ func TestFlowOf_UnknownKeysShareNothingWithLogoutsOfProviders(t *testing.T) {
 		t.Errorf("got the groups %q and %q", flood.Group, logout.Group)
 	}
 }
+
+func TestFlowOf_BackgroundWritesOfApplicationHaveLimitedShare(t *testing.T) {
+	t.Parallel()
+	flowOf := func(c *fsmpb.Transact) batching.Flow {
+		return batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: c}}, fsm.New(fsm.Options{}))
+	}
+	var shares batching.EntryShares
+	shares.Take(batching.ApplicationFlow("shop"), 1, 1)
+	for name, f := range map[string]batching.Flow{
+		"reclassification":            flowOf(&fsmpb.Transact{Caller: &fsmpb.Caller{System: true}, Application: "shop"}),
+		"that of another application": flowOf(&fsmpb.Transact{Caller: &fsmpb.Caller{System: true}, Application: "blog"}),
+		"incidents":                   flowOf(&fsmpb.Transact{Incidents: []*fsmpb.Incident{{}}}),
+	} {
+		within := shares.Take(f, 1, 1)
+		beyond := shares.Take(f, 1, 1)
+		if !within || beyond {
+			t.Errorf("%s: accepted within the share: %t, and beyond it: %t", name, within, beyond)
+		}
+	}
+}
