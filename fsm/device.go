@@ -133,10 +133,10 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	x.device = deviceFields{
 		keyExpiryMS: s.ClockMS + c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(slices.Concat(c.Secret, c.PublicKey)),
 	}
-	s.sessions.adjustRenewalReserve(rec, -1)
+	s.adjustCharges(rec, -1)
 	rec.flags |= sessionNeedsDevice
-	s.sessions.adjustRenewalReserve(rec, 1)
 	s.sessions.setOptionalFields(rec, x)
+	s.adjustCharges(rec, 1)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
 	s.emitSessionEvent(slot, Event{Kind: EventDeviceBound})
 	s.recordTouch(slot, false)

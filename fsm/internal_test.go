@@ -33,3 +33,11 @@ func (m *Machine) UserMemoryBytes() int64 {
 	used, _ := stateOf(m).userMemory(nil)
 	return used
 }
+
+// ServiceBytes returns what the services of all policies are charged.
+func (m *Machine) ServiceBytes() (total int64) {
+	for _, bytes := range stateOf(m).sessions.serviceBytes {
+		total += bytes
+	}
+	return total
+}

@@ -246,7 +246,7 @@ func (s *state) checkLoginGrowth(c *fsmpb.CreateSession, l *loginRequest) *sessi
 		bytes += budget.UserRecordBytes + int(mem.BlobSize(len(c.User)))
 	}
 	if l.method&confinedToPolicy != 0 {
-		return s.checkServiceGrowth(l.policy, bytes)
+		return s.checkServiceGrowth(l.policy, c.User, bytes)
 	}
-	return s.checkMemoryGrowth(bytes)
+	return s.checkUserGrowth(l.user, bytes)
 }

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
@@ -57,12 +59,49 @@ func (s *state) userMemory(changed *session.Application) (used, available int64)
 	return used, s.budget.Bytes() - min(reserved, s.budget.ApplicationBytes())
 }
 
+// reservePart of the users' memory is for users and policies that hold less than is free. Quotas multiply: a service
+// with two policies could otherwise fill 63/64, and its own account the rest.
+const reservePart = 32
+
+// freeUserMemory is what a write would leave of the users' memory.
+type freeUserMemory struct {
+	bytes        int64 // negative if the write does not fit
+	reserveBytes int64
+}
+
+// freeUserMemoryAfter returns unlimited memory for a write that adds nothing, and while there is no budget.
+func (s *state) freeUserMemoryAfter(growthBytes int) freeUserMemory {
+	if growthBytes <= 0 || s.budget.Bytes() == 0 {
+		return freeUserMemory{bytes: math.MaxInt64 / serviceQuotaFactor}
+	}
+	used, available := s.userMemory(nil)
+	return freeUserMemory{bytes: available - used - int64(growthBytes), reserveBytes: available / reservePart}
+}
+
+func (f freeUserMemory) isExhausted() bool { return f.bytes < 0 }
+
+// isReservedFrom reports whether a user or policy holds too much to take this memory.
+func (f freeUserMemory) isReservedFrom(heldBytes int64) bool {
+	return f.bytes < f.reserveBytes && heldBytes > f.bytes
+}
+
 // checkMemoryGrowth returns an error if adding bytes of non-application data would exceed its part of the budget.
 func (s *state) checkMemoryGrowth(bytes int) *session.Error {
-	if bytes <= 0 || s.budget.Bytes() == 0 {
-		return nil
+	if s.freeUserMemoryAfter(bytes).isExhausted() {
+		return s.errOutOfMemory()
 	}
-	if used, available := s.userMemory(nil); used+int64(bytes) > available {
+	return nil
+}
+
+// checkUserGrowth is checkMemoryGrowth for the sessions of a user. user is 0 if it has no record.
+func (s *state) checkUserGrowth(user userSlot, bytes int) *session.Error {
+	var heldBytes int64
+	if user != 0 {
+		for _, kib := range s.users.links.At(user).chargedKiB {
+			heldBytes += int64(kib) << 10
+		}
+	}
+	if free := s.freeUserMemoryAfter(bytes); free.isExhausted() || free.isReservedFrom(heldBytes) {
 		return s.errOutOfMemory()
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -15,6 +16,10 @@ import (
 // fill seven eighths, and another can still grow until it is as large. This is the dynamic threshold of Choudhury and
 // Hahne (1998).
 const serviceQuotaFactor = 7
+
+// anonymousQuotaFactor replaces serviceQuotaFactor for the growth of anonymous sessions, which any visitor can have a
+// service create. They stop at three quarters, so that the service can still log users in.
+const anonymousQuotaFactor = 3
 
 // isFromService reports whether a service has created the session or its parent.
 func (ss *sessionTable) isFromService(r *sessionRec) bool {
@@ -31,23 +36,31 @@ func (ss *sessionTable) adjustServiceCharge(r *sessionRec, delta int64) {
 		return
 	}
 	blobs := len(ss.arena.Get(r.userAgent)) + len(ss.arena.Get(r.attributes)) + len(ss.arena.Get(r.keyHistory))
+	if r.requiresDeviceBinding() {
+		blobs += len(ss.arena.Get(ss.optionalFieldsOf(r).device.keys))
+	}
 	ss.serviceBytes[r.policy] += delta * int64(budget.SessionRecordBytes+budget.UserRecordBytes+blobs)
 }
 
 // checkSessionGrowth is checkMemoryGrowth for bytes that are added to a session, or to a new delegated one of it.
 func (s *state) checkSessionGrowth(r *sessionRec, bytes int) *session.Error {
 	if s.sessions.isFromService(r) {
-		return s.checkServiceGrowth(r.policy, bytes)
+		return s.checkServiceGrowth(r.policy, string(s.users.name(r.user)), bytes)
 	}
-	return s.checkMemoryGrowth(bytes)
+	return s.checkUserGrowth(r.user, bytes)
 }
 
-// checkServiceGrowth is checkMemoryGrowth for the sessions of a policy's services.
-func (s *state) checkServiceGrowth(policy uint8, bytes int) *session.Error {
-	if err := s.checkMemoryGrowth(bytes); err != nil {
-		return err
+// checkServiceGrowth is checkMemoryGrowth for a session that a policy's service has created for owner.
+func (s *state) checkServiceGrowth(policy uint8, owner string, bytes int) *session.Error {
+	factor := int64(serviceQuotaFactor)
+	if username.IsAnonymousOwner(owner) {
+		factor = anonymousQuotaFactor
 	}
-	if s.exceedsServiceQuota(s.sessions.serviceBytes[policy], bytes) {
+	free, charged := s.freeUserMemoryAfter(bytes), s.sessions.serviceBytes[policy]
+	switch {
+	case free.isExhausted():
+		return s.errOutOfMemory()
+	case free.isReservedFrom(charged) || charged+int64(bytes) > factor*free.bytes:
 		return s.errServiceQuota(policy)
 	}
 	return nil
@@ -56,19 +69,11 @@ func (s *state) checkServiceGrowth(policy uint8, bytes int) *session.Error {
 // checkPreferenceGrowth is checkMemoryGrowth for preferences that are written with the given session. They outlive it,
 // so no policy is charged. For a service's session, all memory of users therefore counts as the service's.
 func (s *state) checkPreferenceGrowth(r *sessionRec, bytes int) *session.Error {
-	if used, _ := s.userMemory(nil); s.sessions.isFromService(r) && s.exceedsServiceQuota(used, bytes) {
+	used, _ := s.userMemory(nil)
+	if s.sessions.isFromService(r) && used+int64(bytes) > serviceQuotaFactor*s.freeUserMemoryAfter(bytes).bytes {
 		return s.errOutOfMemory()
 	}
 	return s.checkMemoryGrowth(bytes)
-}
-
-func (s *state) exceedsServiceQuota(chargedBytes int64, growthBytes int) bool {
-	if growthBytes <= 0 || s.budget.Bytes() == 0 {
-		return false
-	}
-	used, available := s.userMemory(nil)
-	free := available - used - int64(growthBytes)
-	return chargedBytes+int64(growthBytes) > serviceQuotaFactor*free
 }
 
 // errServiceQuota rejects a write that would take memory which is left for others.

@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -172,8 +173,11 @@ func TestServiceQuota_CoversRenewalsOfDevices(t *testing.T) {
 			bound = append(bound, id)
 		}
 	}
-	full := s.m.MemoryBytes()
+	full, charged := s.m.MemoryBytes(), s.m.ServiceBytes()
 	s.reinstall()
+	if got := s.m.ServiceBytes(); got != charged {
+		t.Errorf("the service is charged %d bytes after a restore, want %d", got, charged)
+	}
 	for _, id := range bound {
 		s.must(byDevice(id, id+1, s.nextKey()))
 	}
@@ -183,9 +187,52 @@ func TestServiceQuota_CoversRenewalsOfDevices(t *testing.T) {
 	for _, id := range logins {
 		s.must(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(id)), Caller: system()}))
 	}
-	if got := s.m.MemoryBytes(); got != empty {
-		t.Errorf("the revoked sessions have left %d bytes", got-empty)
+	if got := s.m.MemoryBytes(); got != empty || s.m.ServiceBytes() != 0 {
+		t.Errorf("the revoked sessions have left %d bytes, and a charge of %d", got-empty, s.m.ServiceBytes())
 	}
+}
+
+func TestServiceQuota_AnonymousSessionsLeaveRoomForLogins(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	visit := func() *fsmpb.Command {
+		c := s.loginBy(greedyKey)
+		owner, err := username.AnonymousOwner(serviceNames[greedyKey], idOf(s.last))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.GetCreateSession().User = owner
+		return c
+	}
+	first := s.last + 1
+	for s.fits(visit()) {
+	}
+	s.wantCode(fillAttributes(first), session.CodeOutOfMemory)
+	if got := s.m.UserMemoryUsage(); got < 0.7 {
+		t.Errorf("visitors are rejected at a usage of %.2f", got)
+	}
+	for range 1000 {
+		s.must(s.loginBy(greedyKey))
+	}
+}
+
+func TestServiceQuota_SeveralQuotasLeaveReserve(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	for s.fits(s.loginBy(greedyKey)) {
+		serviceGrowths["preferences"](s, s.last)
+	}
+	for s.fits(s.loginBy(modestKey)) {
+	}
+	for range 1000 { // beyond the user quota, a login evicts
+		if s.fits(s.passwordLogin(s.nextKey(), serviceNames[greedyKey])) {
+			s.fits(fillAttributes(s.last))
+		}
+	}
+	if got := s.m.UserMemoryUsage(); got < 0.96 || got > 0.993 { // the second policy and the account each take half
+		t.Errorf("got a usage of %.3f, want a quarter of the last 32nd free", got)
+	}
+	s.must(s.passwordLogin(s.nextKey(), "ann"))
 }
 
 func TestServiceQuota_IsReleasedWithTheSessions(t *testing.T) {

@@ -43,7 +43,7 @@ func (s *state) createSiteKey(c *fsmpb.CreateSiteKey, r *fsmpb.Result) *session.
 	}
 	encoded := relations.encode()
 	if err := cmp.Or(s.checkSiteKeyCreator(&creator),
-		s.checkMemoryGrowth(budget.SessionRecordBytes+len(encoded))); err != nil {
+		s.checkUserGrowth(creator.user, budget.SessionRecordBytes+len(encoded))); err != nil {
 		return err
 	}
 	key, id := session.KeyHash(c.KeyHash), session.ID(c.Id)
