@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
@@ -25,7 +26,7 @@ type Hub struct {
 	buffer        *Buffer
 	generation    uint64 // the state machine's restore generation; owned by the apply goroutine
 	slots         *streamSlots
-	snapshotSlots chan struct{} // semaphore for subscribers that are receiving a snapshot
+	snapshotSlots *fairqueue.Semaphore // for subscribers that are receiving a snapshot, by user
 }
 
 // Config configures a Hub. All fields are required.
@@ -45,7 +46,7 @@ func NewHub(c Config) *Hub {
 		core: c.Core, fsm: c.FSM, log: c.Log, authorizer: c.Authorizer,
 		buffer:        New(c.BufferBytes),
 		slots:         newStreamSlots(c.MaxSubscribers),
-		snapshotSlots: make(chan struct{}, maxSnapshotStreams),
+		snapshotSlots: fairqueue.NewSemaphore(maxSnapshotStreams, "snapshots for subscribers"),
 	}
 	h.OnRestore()
 	return h
@@ -78,7 +79,7 @@ func (h *Hub) Collectors() []prometheus.Collector {
 
 const (
 	// maxSnapshotStreams bounds the subscribers that receive a snapshot concurrently. Each one pins the old copies of the
-	// sessions modified since it started.
+	// sessions modified since it started. One user gets half.
 	maxSnapshotStreams = 4
 	// snapshotTimeout is how long a subscriber may take to read the snapshot.
 	snapshotTimeout = 5 * time.Minute

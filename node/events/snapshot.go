@@ -11,22 +11,21 @@ import (
 // startWithSnapshot takes a snapshot between two entries and starts the reader at the same point.
 func (s *subscriber) startWithSnapshot(ctx context.Context, reason string) error {
 	h := s.hub
-	select {
-	case h.snapshotSlots <- struct{}{}:
-	case <-ctx.Done():
-		return &session.Error{Code: session.CodeOverloaded, RetryAfter: contract.ElectionRetryAfter,
-			Message: "this node is sending snapshots to too many other subscribers"}
+	release, err := h.snapshotSlots.Acquire(ctx, s.user)
+	if err != nil {
+		return err
 	}
-	err := h.log.RunAtBarrier(ctx, func() {
+	err = h.log.RunAtBarrier(ctx, func() {
 		var last uint64
 		s.snapshot = h.fsm.Snapshot()
 		s.reader, last = h.buffer.ReaderAtEnd()
 		s.begin, s.history = Offset{Index: last, Position: EndOfEntry}, h.core.LogHistoryID()
 	})
 	if err != nil {
-		<-h.snapshotSlots
+		release()
 		return contract.AsError("take snapshot", err)
 	}
+	s.releaseSnapshotSlot = release
 	s.resetReason, s.snapshotDeadline = reason, time.Now().Add(snapshotTimeout)
 	return nil
 }
@@ -35,7 +34,7 @@ func (s *subscriber) releaseSnapshot() {
 	if s.snapshot != nil {
 		s.snapshot.Release()
 		s.snapshot = nil
-		<-s.hub.snapshotSlots
+		s.releaseSnapshotSlot()
 	}
 }
 

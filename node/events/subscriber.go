@@ -19,12 +19,13 @@ type subscriber struct {
 	history string
 	reader  *Reader
 
-	snapshot         fsm.Snapshot // nil once it is sent
-	slot             uint32       // of the last scanned session
-	begin            Offset       // where the reader started
-	readySent        bool         // the ready event was sent
-	resetReason      string       // why the snapshot is sent; "" once the reset event is sent
-	snapshotDeadline time.Time
+	snapshot            fsm.Snapshot // nil once it is sent
+	slot                uint32       // of the last scanned session
+	begin               Offset       // where the reader started
+	readySent           bool         // the ready event was sent
+	resetReason         string       // why the snapshot is sent; "" once the reset event is sent
+	releaseSnapshotSlot func()
+	snapshotDeadline    time.Time
 
 	nextHeartbeat time.Time // when to report the stream's position next
 	lastTouch     time.Time // of the caller's key
