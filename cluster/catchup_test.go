@@ -134,8 +134,16 @@ func (h *heldSnapshots) Request(m transport.Message) error {
 
 func (*heldSnapshots) Response(transport.Message) error { return nil }
 
-func TestSnapshot_KeepsLogForFollowerThatInstallsOne(t *testing.T) {
-	t.Parallel()
+// absentFollower is a cluster with a stopped node that needs a snapshot. That snapshot is held until release.
+type absentFollower struct {
+	away    *node
+	rest    []*node
+	held    *heldSnapshots
+	release func()
+}
+
+func newAbsentFollower(t *testing.T) absentFollower {
+	t.Helper()
 	held := &heldSnapshots{release: make(chan struct{})}
 	nodes := threeNodes(t, nil)
 	for _, n := range nodes {
@@ -145,31 +153,64 @@ func TestSnapshot_KeepsLogForFollowerThatInstallsOne(t *testing.T) {
 		n.reopen()
 		n.start()
 	}
-	release := sync.OnceFunc(func() { close(held.release) })
-	defer release()
 	waitReady(t, nodes...)
 	away := others(nodes, leaderOf(t, nodes...))[0]
-	rest := others(nodes, away)
-	writeAndCompact := func(entries uint64) (index uint64) {
-		for v := range entries {
-			index = write(t, v, rest...)
-		}
-		for _, n := range rest {
-			if err := errors.Join(n.WaitApplied(t.Context(), index), n.Snapshot(t.Context())); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return index
-	}
+	c := absentFollower{away, others(nodes, away), held, sync.OnceFunc(func() { close(held.release) })}
 	away.kill()
-	writeAndCompact(100)
-	term := leaderOf(t, rest...).Term()
+	c.writeAndCompact(t)
+	return c
+}
+
+func (c absentFollower) writeAndCompact(t *testing.T) (index uint64) {
+	t.Helper()
+	for v := range uint64(100) {
+		index = write(t, v, c.rest...)
+	}
+	for _, n := range c.rest {
+		if err := errors.Join(n.WaitApplied(t.Context(), index), n.Snapshot(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return index
+}
+
+func TestSnapshot_KeepsLogForFollowerThatReturnsMeanwhile(t *testing.T) {
+	t.Parallel()
+	c := newAbsentFollower(t)
+	defer c.release()
+	var snapshots sync.WaitGroup
+	defer snapshots.Wait()
+	finish := make(chan struct{})
+	defer close(finish)
+	var writing atomic.Int64
+	hold := func() {
+		writing.Add(1)
+		<-finish
+	}
+	for _, n := range c.rest { // either may lead by then
+		n.sm.beforeWrite.Store(&hold)
+		snapshots.Go(func() { _ = n.Snapshot(t.Context()) })
+	}
+	testutil.Eventually(t, "both snapshots to begin", func() bool { return writing.Load() == 2 })
+	c.away.reopen()
+	c.away.start()
+	testutil.Eventually(t, "a longer trailing log", func() bool {
+		return slices.ContainsFunc(c.rest, func(n *node) bool { return cluster.KeepsLogForCatchUp(n.Cluster) })
+	})
+}
+
+func TestSnapshot_KeepsLogForFollowerThatInstallsOne(t *testing.T) {
+	t.Parallel()
+	c := newAbsentFollower(t)
+	defer c.release()
+	away, held := c.away, c.held
+	term := leaderOf(t, c.rest...).Term()
 	away.reopen()
 	away.start()
 	testutil.Eventually(t, "the leader sends a snapshot", func() bool { return held.count.Load() > 0 })
-	index := writeAndCompact(100)
+	index := c.writeAndCompact(t)
 	sent := held.count.Load()
-	release()
+	c.release()
 	if err := away.WaitApplied(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}

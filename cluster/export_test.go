@@ -30,3 +30,8 @@ func Release(ctx context.Context, c *Cluster, id string) error {
 
 // ResignLeadership transfers leadership away from c, even if c has not applied the first entry of its term.
 func ResignLeadership(ctx context.Context, c *Cluster) error { return c.transferLeadership(ctx, "") }
+
+// KeepsLogForCatchUp reports whether Raft's next compaction would keep more than the usual trailing log.
+func KeepsLogForCatchUp(c *Cluster) bool {
+	return c.raft.Load().ReloadableConfig().TrailingLogs > 2*c.store.SnapshotTrigger().TrailingLogs()
+}

@@ -237,6 +237,35 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 	if r == nil {
 		return ErrNoCluster
 	}
+	if err := c.updateTrailingLogs(r); err != nil {
+		return err
+	}
+	return c.runInBackgroundAndWait(ctx, func() error {
+		err := c.awaitSnapshot(r, r.Snapshot())
+		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			return nil
+		}
+		return err
+	})
+}
+
+// awaitSnapshot keeps the trailing log up to date until Raft compacts. A follower that returns meanwhile receives the
+// previous snapshot, and then needs the entries since that one.
+func (c *Cluster) awaitSnapshot(r *raft.Raft, snapshot raft.Future) error {
+	const updateInterval = 50 * time.Millisecond
+	done := make(chan error, 1)
+	go func() { done <- snapshot.Error() }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(updateInterval):
+			_ = c.updateTrailingLogs(r) // the previous value stays
+		}
+	}
+}
+
+func (c *Cluster) updateTrailingLogs(r *raft.Raft) error {
 	reload := r.ReloadableConfig()
 	reload.TrailingLogs = c.store.SnapshotTrigger().TrailingLogs()
 	if c.hasFollowerCatchingUp(r) {
@@ -245,13 +274,7 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 	if err := r.ReloadConfig(reload); err != nil {
 		return fmt.Errorf("set the trailing log: %w", err)
 	}
-	return c.runInBackgroundAndWait(ctx, func() error {
-		err := r.Snapshot().Error()
-		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			return nil
-		}
-		return err
-	})
+	return nil
 }
 
 // hasFollowerCatchingUp reports whether this node leads a reachable follower that lacks entries of the newest snapshot.

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hydrastore/hydrastore/cluster"
 )
 
 // register is the replicated state of these tests: a list of numbers to which each command appends one.
 type register struct {
+	beforeWrite atomic.Pointer[func()] // of a snapshot; may be nil
+
 	mu     sync.Mutex
 	values []uint64
 	index  uint64
@@ -42,7 +45,19 @@ func (r *register) Established(l cluster.Leadership) {
 func (r *register) Snapshot() (cluster.Snapshot, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return frozen(append([]uint64(nil), r.values...)), nil
+	return hookedSnapshot{frozen(append([]uint64(nil), r.values...)), r.beforeWrite.Load()}, nil
+}
+
+type hookedSnapshot struct {
+	frozen
+	beforeWrite *func()
+}
+
+func (s hookedSnapshot) WriteTo(w io.Writer) (int64, error) {
+	if s.beforeWrite != nil {
+		(*s.beforeWrite)()
+	}
+	return s.frozen.WriteTo(w)
 }
 
 func (r *register) Restore(in io.Reader, index, _ uint64) error {

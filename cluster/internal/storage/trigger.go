@@ -81,7 +81,7 @@ func (t *SnapshotTrigger) ShouldSnapshot() bool {
 }
 
 // TrailingLogs returns how many entries to retain before a snapshot (raft.ReloadableConfig.TrailingLogs), so that they
-// hold about Config.TrailingBytes at the recent average entry size. Apply it before each snapshot.
+// hold about Config.TrailingBytes at the recent average entry size. Apply it before each compaction.
 func (t *SnapshotTrigger) TrailingLogs() uint64 { return t.entriesOf(t.trailingBytes) }
 
 // TrailingLogsForCatchUp is TrailingLogs for a leader with a follower that is catching up, such as from a snapshot. The
