@@ -2,9 +2,7 @@ package fsm
 
 import (
 	"cmp"
-	"encoding/binary"
-
-	"github.com/google/btree"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -76,72 +74,47 @@ func (s *state) revokeAppUser(name string) (revokedCount uint64) {
 }
 
 // revokeByProviderIdentity revokes the active sessions with an identity hash that the caller may act on. more reports
-// that some remain.
+// that some remain. The sources take turns, so that the many sessions of one service delay no others.
 func (s *state) revokeByProviderIdentity(by caller, hash contract.ProviderIdentityHash) (count uint64, more bool) {
-	if hash == (contract.ProviderIdentityHash{}) {
-		return 0, false
-	}
-	mayRevoke := func(slot sessionSlot) bool { return s.mayRevokeByIdentity(by, slot) }
-	first, from := s.sessions.n, providerIdentityIndexEntry{hash: hash}
-	for first-s.sessions.n < MaxIdentityRevocations {
+	mayRevoke := func(slot sessionSlot) bool { return s.checkMayActOnSession(by, slot) == nil }
+	cursors := slices.DeleteFunc(s.sessions.oldestOfEachSource(hash), func(e providerIdentityIndexEntry) bool {
+		return !s.mayRevokeByIdentity(by, e.source)
+	})
+	for first := s.sessions.n; len(cursors) > 0; cursors = cursors[1:] {
+		from := cursors[0]
 		slot := s.sessions.findByProviderIdentity(from, mayRevoke)
 		if slot == 0 {
-			return count, false
-		}
-		from.seq = s.sessions.at(slot).seq // or each removal would examine the spared sessions again
-		if !s.isActive(slot) {
-			s.removeEndedSession(slot)
 			continue
 		}
-		if r := s.sessions.at(slot); r.isFromProvider() { // the token may name only the provider's session
-			s.suspendSiteKeys(r.user)
+		if first-s.sessions.n >= MaxIdentityRevocations {
+			return count, true
 		}
-		before := s.sessions.n
-		s.removeSession(slot, CauseProvider)
-		count += uint64(before - s.sessions.n)
+		from.seq = s.sessions.at(slot).seq // or each removal would examine the spared sessions again
+		cursors = append(cursors, from)
+		count += s.removeAfterProviderLogout(slot)
 	}
-	return count, s.sessions.findByProviderIdentity(from, mayRevoke) != 0
+	return count, false
 }
 
-// mayRevokeByIdentity reports whether a logout that the caller forwards ends a session. A service can name any subject
-// without proof, so it reaches only sessions that it could have created.
-func (s *state) mayRevokeByIdentity(by caller, slot sessionSlot) bool {
-	if by.isAdmin() {
-		return true
+// removeAfterProviderLogout returns the number of revoked sessions, with the delegated ones.
+func (s *state) removeAfterProviderLogout(slot sessionSlot) uint64 {
+	if !s.isActive(slot) {
+		s.removeEndedSession(slot)
+		return 0
 	}
-	r := s.sessions.at(slot)
-	return !r.isFromProvider() && s.mayActUnderPolicy(by, r.policy) && s.checkMayActOnSession(by, slot) == nil
+	if r := s.sessions.at(slot); r.isFromProvider() { // the token may name only the provider's session
+		s.suspendSiteKeys(r.user)
+	}
+	before := s.sessions.n
+	s.removeSession(slot, CauseProvider)
+	return uint64(before - s.sessions.n)
 }
 
-// providerIdentityIndexEntry indexes a session by provider identity. A session has one entry for its subject and one
-// for its SID.
-type providerIdentityIndexEntry struct {
-	hash contract.ProviderIdentityHash
-	seq  uint64
-}
-
-func newProviderIdentityIndex() *btree.BTreeG[providerIdentityIndexEntry] {
-	return btree.NewG(treeDegree, func(a, b providerIdentityIndexEntry) bool {
-		if a.hash == b.hash {
-			return a.seq < b.seq
-		}
-		x, y := binary.BigEndian.Uint64(a.hash[:]), binary.BigEndian.Uint64(b.hash[:])
-		if x != y {
-			return x < y
-		}
-		return binary.BigEndian.Uint64(a.hash[8:]) < binary.BigEndian.Uint64(b.hash[8:])
-	})
-}
-
-// findByProviderIdentity returns the oldest matching session with the hash of from and at least its seq, or 0.
-func (ss *sessionTable) findByProviderIdentity(
-	from providerIdentityIndexEntry, matches func(sessionSlot) bool,
-) (slot sessionSlot) {
-	ss.identities.AscendGreaterOrEqual(from, func(i providerIdentityIndexEntry) bool {
-		if i.hash == from.hash && matches(ss.order.Find(i.seq)) {
-			slot = ss.order.Find(i.seq)
-		}
-		return i.hash == from.hash && slot == 0
-	})
-	return slot
+// mayRevokeByIdentity reports whether a logout that the caller forwards reaches the sessions of a source. A service can
+// name any subject without proof, so it reaches only sessions that it could have created.
+func (s *state) mayRevokeByIdentity(by caller, source identitySource) bool {
+	if source == sourceProvider {
+		return by.isAdmin()
+	}
+	return s.mayActUnderPolicy(by, source.policy())
 }

@@ -53,3 +53,26 @@ func TestIdentityLogout_FullTableRejectsNoLogout(t *testing.T) {
 	l.wantCode(logout(contract.MaxLogoutTokens+1), session.CodeExists)
 	l.must(logout(1)) // it expires first, and was evicted
 }
+
+func TestIdentityLogout_ManySessionsOfOnePolicyDelayNoOthers(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	logIn := func(service int) {
+		c := s.loginBy(service)
+		c.GetCreateSession().SubjectHash = identityOf(1)
+		s.must(c)
+	}
+	for range fsm.MaxIdentityRevocations {
+		logIn(greedyKey)
+	}
+	logIn(modestKey)
+	logIn(modestKey)
+	logout := endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: system()})
+	first := s.must(logout)
+	if !first.More || s.opens(s.last) {
+		t.Errorf("got %v, and the newest session is valid: %t", first, s.opens(s.last))
+	}
+	if second := s.must(logout); second.GetCount() != 2 || second.More {
+		t.Errorf("got %v, want the last two sessions", second)
+	}
+}

@@ -120,7 +120,7 @@ func (ss *sessionTable) indexRelations(slot sessionSlot) {
 	ss.indexDirectoryClaims(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {
-			ss.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.seq})
+			ss.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.identitySource(), rec.seq})
 		}
 	}
 }
@@ -149,7 +149,7 @@ func (s *state) unindexRelations(slot sessionSlot) {
 	s.sessions.unindexDirectoryClaims(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {
-			s.sessions.identities.Delete(providerIdentityIndexEntry{hash, rec.seq})
+			s.sessions.identities.Delete(providerIdentityIndexEntry{hash, rec.identitySource(), rec.seq})
 		}
 	}
 }

@@ -157,17 +157,19 @@ func (m *Machine) TokenSharingWork(user string) time.Duration {
 }
 
 // otherSessionsOfSubject returns the other active sessions that a provider's user has from logins with the same
-// subject. It examines the newest MaxIdentityRevocations sessions of the subject.
+// subject. It examines the newest MaxIdentityRevocations of the provider's sessions with that subject.
 func (s *state) otherSessionsOfSubject(of sessionSlot) (others []sessionSlot) {
 	rec := s.sessions.at(of)
-	newest := providerIdentityIndexEntry{hash: s.sessions.relationsOf(rec).subject, seq: math.MaxUint64}
+	newest := providerIdentityIndexEntry{
+		hash: s.sessions.relationsOf(rec).subject, source: sourceProvider, seq: math.MaxUint64,
+	}
 	examined := 0
 	s.sessions.identities.DescendLessOrEqual(newest, func(e providerIdentityIndexEntry) bool {
 		if e.hash != newest.hash {
 			return false
 		}
 		slot := s.sessions.order.Find(e.seq)
-		if other := s.sessions.at(slot); slot != of && other.user == rec.user && other.isFromProvider() && s.isActive(slot) {
+		if other := s.sessions.at(slot); slot != of && other.user == rec.user && s.isActive(slot) {
 			others = append(others, slot)
 		}
 		examined++
