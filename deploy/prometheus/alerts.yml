@@ -96,7 +96,7 @@ groups:
           description: Raise the limit of the policy or the cluster, or revoke unneeded sessions.
 
       - alert: HydrastoreMemoryBudget
-        expr: max by (job) (hydrastore_user_memory_used) > 0.8
+        expr: max by (job) (hydrastore_user_memory_used) > 0.7
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -105,7 +105,7 @@ tests:
   - name: an application reaches its quota after 30 minutes, and the budget is exhausted after 60
     interval: 1m
     input_series:
-      - {series: 'hydrastore_user_memory_used{job="hydrastore"}', values: "0x10 0.75x49 0.85x30"}
+      - {series: 'hydrastore_user_memory_used{job="hydrastore"}', values: "0x10 0.65x49 0.75x30"}
       - {series: 'hydrastore_application_quota_bytes{job="hydrastore", application="shop"}', values: "0x10 750x80"}
       - {series: 'hydrastore_application_memory_bytes{job="hydrastore", application="shop"}', values: "600x30 750x30 9x30"}
       - {series: 'hydrastore_application_incidents_total{job="hydrastore", application="shop", kind="evicted"}', values: "0+9x90"}
