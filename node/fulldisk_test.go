@@ -206,6 +206,28 @@ func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 	}
 }
 
+// A subscription with state appends no-ops.
+func TestFullDisk_SubscriptionsHaveShareOfReserve(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+	other := c.namedApplication(t, "blog")(0)
+	free.Store(4<<20 + 60<<10) // a share has 10 KiB
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
+	for n := range 100 {
+		stream, err := c.nodes[0].Subscribe(t.Context(), operator, session.SubscribeOptions{State: true})
+		if errors.Is(err, contract.ErrNoSpace) && n >= 10 {
+			return
+		}
+		if err != nil {
+			t.Fatalf("subscription %d: %v", n, err)
+		}
+		stream.Close()
+	}
+	t.Error("no subscription was rejected")
+}
+
 // The disks of the quorum count, not that of the node which takes the request, nor the fullest one.
 func TestFullDisk_SharesShrinkWithFreeSpace(t *testing.T) {
 	t.Parallel()

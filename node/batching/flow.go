@@ -15,6 +15,7 @@ const (
 	groupLogins      = "logins"       // the steps of logins, which would otherwise each wait a turn of all active users
 	groupRequests    = "requests"     // all other requests by REST, forward auth, pages and compatibility protocols
 	groupTouches     = "touches"      // in no queue; see TouchFlow
+	groupBarriers    = "barriers"     // in no queue; see BarrierFlow
 	groupCluster     = "cluster"      // the nodes' own writes, such as queued touches, and those of operators
 	groupBackground  = "background"   // the nodes' writes that an application causes: incidents and reclassification
 	groupRemovals    = "removals"     // see WithRemovalWork
@@ -47,6 +48,11 @@ func ApplicationFlow(name string) Flow {
 // TouchFlow returns the flow that is charged for the space of a caller's pending touches. Its writes have another
 // flow, so that its checks still work when the writes have used their share.
 func TouchFlow(owner fsm.KeyOwner) Flow { return Flow{Group: groupTouches, Owner: owner} }
+
+// BarrierFlow returns the flow that is charged for the no-ops of the barriers that a user causes.
+func BarrierFlow(user string) Flow {
+	return Flow{Group: groupBarriers, Owner: fsm.KeyOwner{Name: user}}
+}
 
 // applicationRevocationFlow returns the flow of an application's deletions. They can be expensive, and the leader holds
 // back whole groups for that, so no other caller's logouts are in their group.

@@ -13,32 +13,51 @@ type EntryShares struct {
 }
 
 // Take counts a command, unless its flow has already appended limit bytes. The cluster's flow has no limit.
+//
+// A service can log in any number of users, so the users of one policy's services have one share together, and each of
+// them half of it. Their bytes count twice towards TotalBytes, which errs towards an earlier snapshot.
 func (s *EntryShares) Take(f Flow, bytes, limit int64) bool {
 	if f.IsCluster() {
 		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.appended[f] >= limit {
-		s.exceeded = true
-		return false
+	flows := chargedFlows(f)
+	for _, charged := range flows {
+		if s.appended[charged] >= limit {
+			s.exceeded = true
+			return false
+		}
+		limit /= 2
 	}
 	if s.appended == nil {
 		s.appended = map[Flow]int64{}
 	}
-	s.appended[f] += bytes
-	s.total += bytes
+	for _, charged := range flows {
+		s.appended[charged] += bytes
+		s.total += bytes
+	}
 	return true
+}
+
+// chargedFlows returns f, preceded by the flow of all users of its ServicePolicy if it has one.
+func chargedFlows(f Flow) []Flow {
+	if f.ServicePolicy == "" {
+		return []Flow{f}
+	}
+	return []Flow{{Group: f.Group + " under policy " + f.ServicePolicy}, f}
 }
 
 // Refund undoes Take for a command that was not appended.
 func (s *EntryShares) Refund(f Flow, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if appended, counted := s.appended[f]; counted { // not after Reset
-		refund := min(appended, bytes)
-		s.appended[f] -= refund
-		s.total -= refund
+	for _, charged := range chargedFlows(f) {
+		if appended, counted := s.appended[charged]; counted { // not after Reset
+			refund := min(appended, bytes)
+			s.appended[charged] -= refund
+			s.total -= refund
+		}
 	}
 }
 

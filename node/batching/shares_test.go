@@ -3,6 +3,7 @@ package batching_test
 import (
 	"testing"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node/batching"
 )
 
@@ -25,4 +26,26 @@ func TestEntryShares_RefundReturnsOnlyWhatWasTakenSinceReset(t *testing.T) {
 	if !takeAll() || takeAll() {
 		t.Error("a refund from before Reset changes the next share")
 	}
+}
+
+func TestEntryShares_UsersOfOnePolicyDivideOneShare(t *testing.T) {
+	t.Parallel()
+	const limit = 100
+	var shares batching.EntryShares
+	flowOf := func(policy, user string) batching.Flow {
+		return batching.Flow{Group: "requests", Owner: fsm.KeyOwner{Name: user}, ServicePolicy: policy}
+	}
+	wantHalf := func(policy, user string, want bool) {
+		t.Helper()
+		if got := shares.Take(flowOf(policy, user), limit/2, limit); got != want {
+			t.Errorf("%s under %s takes half of a share: got %t, want %t", user, policy, got, want)
+		}
+	}
+	wantHalf("shop", "ann", true)
+	wantHalf("shop", "ann", false)
+	wantHalf("shop", "bob", true)
+	wantHalf("shop", "eve", false)
+	wantHalf("blog", "eve", true)
+	shares.Refund(flowOf("shop", "bob"), limit/2)
+	wantHalf("shop", "eve", true)
 }

@@ -5,8 +5,12 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
+
+// barrierBytes covers the two log entries of a barrier, which take about 300 bytes on disk.
+const barrierBytes = 512
 
 // startWithSnapshot takes a snapshot between two entries and starts the reader at the same point.
 func (s *subscriber) startWithSnapshot(ctx context.Context, reason string) error {
@@ -14,6 +18,11 @@ func (s *subscriber) startWithSnapshot(ctx context.Context, reason string) error
 	release, err := h.snapshotSlots.Acquire(ctx, s.user)
 	if err != nil {
 		return err
+	}
+	if !h.log.TakeShare(batching.BarrierFlow(s.user), barrierBytes) {
+		release()
+		return &session.Error{Code: session.CodeOverloaded, RetryAfter: contract.ElectionRetryAfter, Err: contract.ErrNoSpace,
+			Message: "the log is short of space, and the caller's recent subscriptions with state fill its share"}
 	}
 	err = h.log.RunAtBarrier(ctx, func() {
 		var last uint64

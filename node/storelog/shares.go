@@ -57,7 +57,7 @@ func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
 // takeShareFor returns CodeOverloaded if the flow of c has used its share of the store.
 func (l *Log) takeShareFor(c *fsmpb.Command) error {
 	share, limited := l.shareBytes()
-	if !limited || l.takeShares(c, share) {
+	if !limited || l.shares.Take(batching.FlowOf(c, l.machine), int64(c.SizeVT()), share) {
 		return nil
 	}
 	return &session.Error{
@@ -65,16 +65,4 @@ func (l *Log) takeShareFor(c *fsmpb.Command) error {
 		Message: "the caller's recent writes fill its share of the store; the request was not executed; " +
 			"if this persists, raise the store's memory limit",
 	}
-}
-
-// takeShares counts c towards the share of its flow. A service can log in any number of users, so the users of one
-// policy's services have one share together, and each of them half of it. Their bytes count twice towards the total,
-// which errs towards an earlier snapshot.
-func (l *Log) takeShares(c *fsmpb.Command, share int64) bool {
-	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
-	if flow.ServicePolicy == "" {
-		return l.shares.Take(flow, bytes, share)
-	}
-	ofPolicy := batching.Flow{Group: flow.Group + " under policy " + flow.ServicePolicy}
-	return l.shares.Take(flow, bytes, share/2) && l.shares.Take(ofPolicy, bytes, share)
 }
