@@ -29,10 +29,12 @@ func (rt *router) mayRevoke(method, route string) bool {
 
 func isCanceled(r *http.Request) bool { return errors.Is(r.Context().Err(), context.Canceled) }
 
-// explainDisconnect replaces CodeNoQuorum for a canceled request. The log returns that code however a wait ends, and
+// explainDisconnect replaces the error of a wait that a disconnect has ended. It is the same as after a timeout, and
 // operators would look for a fault of the cluster.
 func explainDisconnect(r *http.Request, err error) error {
-	if !isCanceled(r) || session.CodeOf(err) != session.CodeNoQuorum {
+	code := session.CodeOf(err)
+	endsWait := code == session.CodeNoQuorum || (code == session.CodeUnavailable && errors.Is(err, context.Canceled))
+	if !endsWait || !isCanceled(r) {
 		return err
 	}
 	return session.Errorf(session.CodeUnavailable,

@@ -94,6 +94,36 @@ func TestDisconnect_CancelsNoLogoutOfProtocol(t *testing.T) {
 	}
 }
 
+func TestDisconnect_CancelsLoginOfProtocol(t *testing.T) {
+	t.Parallel()
+	service := newFixture(t).service
+	var causes []error
+	service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
+		causes = append(causes, ctx.Err())
+		return contract.ErrNoQuorum()
+	})
+	handler := newFixture(t, func(c *api.Config) {
+		c.Protocols = []protocol.Protocol{
+			faircom.New(faircom.DefaultConfig(), service), netx.New(netx.DefaultPath, service),
+			livejournal.New(livejournal.DefaultConfig(), service),
+		}
+	}).server.Handler(false)
+	left, cancel := context.WithCancel(t.Context())
+	cancel()
+	for path, body := range map[string]string{
+		faircom.DefaultPath:  `{"api":"admin","action":"createSession","params":{"username":"ada","password":"p"}}`,
+		netx.DefaultPath:     `{"jsonrpc":"2.0","id":"1","method":"authenticate","params":["ada","p"]}`,
+		livejournal.FlatPath: "mode=sessiongenerate&user=ada&password=p",
+	} {
+		causes = nil
+		login := request{method: http.MethodPost, target: path, body: body}
+		handler.ServeHTTP(httptest.NewRecorder(), login.build().WithContext(left))
+		if len(causes) != 1 || causes[0] == nil {
+			t.Errorf("%s: the contexts of the calls had the errors %v, want one canceled login", path, causes)
+		}
+	}
+}
+
 func TestDisconnect_CancelsOtherRequestsAndNamesTheCause(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -38,7 +39,7 @@ func (rt *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 		if rt.mayRevoke(r.Method, c.Path()) {
 			ctx, cancel := httpx.WithoutDisconnect(r.Context())
 			defer cancel()
-			c.SetRequest(r.WithContext(ctx))
+			c.SetRequest(r.WithContext(protocol.WithClient(ctx, r.Context())))
 		}
 		code := rt.serveRequest(c, next)
 		rt.paceRejection(r, code)

@@ -46,7 +46,8 @@ type Route struct {
 	// Below also matches all paths below Path.
 	Below   bool
 	Methods []string
-	// Revokes says that a POST can be a logout or revocation. Every POST then continues if its client disconnects.
+	// Revokes says that a POST can be a logout or revocation. Every POST then continues if its client disconnects, so a
+	// login needs CancelOnDisconnect.
 	Revokes bool
 	// Serve handles a request. It is called concurrently and must not retain Request.Body. ctx is canceled when the client
 	// disconnects, except as Revokes says.

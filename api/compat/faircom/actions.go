@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -63,7 +64,9 @@ func createSession(c *actionCall) (any, error) {
 		login.IdleTimeout = s.idle
 	}
 	login.Reserved = session.Attributes(s.toAttributePatch())
-	issued, err := c.service.Login(c.ctx, c.Call, login)
+	ctx, cancel := protocol.CancelOnDisconnect(c.ctx)
+	defer cancel()
+	issued, err := c.service.Login(ctx, c.Call, login)
 	if err != nil {
 		return nil, err
 	}

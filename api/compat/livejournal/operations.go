@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -66,6 +67,8 @@ func (h *handler) generateSession(ctx context.Context, r *request) (reply, error
 	if r.args.longExpiration {
 		login.Policy = h.config.Long
 	}
+	ctx, cancel := protocol.CancelOnDisconnect(ctx)
+	defer cancel()
 	issued, err := h.service.Login(ctx, call, login)
 	if err != nil {
 		return reply{}, err

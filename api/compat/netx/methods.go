@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -125,9 +126,11 @@ func (b *labelValueBean) parse(v *jsonbody.Value) error {
 
 // authenticate returns the same result for every failure, as NetX does. The log has the cause.
 func authenticate(c *rpcCall) (any, error) {
+	ctx, cancel := protocol.CancelOnDisconnect(c.ctx)
+	defer cancel()
 	var issued session.IssuedSession
 	issued, c.softErr = c.service.Login(
-		c.ctx,
+		ctx,
 		c.Call,
 		session.Login{User: c.args[0], Password: c.args[1], Policy: contract.PresetNetX},
 	)
