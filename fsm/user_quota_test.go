@@ -293,14 +293,20 @@ func TestMemoryBudget_DevicesRenewKeysWithoutGrowing(t *testing.T) {
 	}
 }
 
+func newSmallShopInRealm(t *testing.T, realm string) *shop {
+	t.Helper()
+	a := &shop{log: newLog(t, fsm.Options{}), name: "shop", ids: 100}
+	settings := application("shop", 0)
+	settings.Settings.Realm = realm
+	a.must(putApplication(settings))
+	a.must(reportMemory(smallNodeBytes, ""))
+	return a
+}
+
 func TestMemoryBudget_ApplicationPaysForNamesOfItsUsers(t *testing.T) {
 	t.Parallel()
 	for realm, prefix := range map[string]string{"": "shop/", session.ClusterRealm: ""} {
-		a := &shop{log: newLog(t, fsm.Options{}), name: "shop", ids: 100}
-		settings := application("shop", 0)
-		settings.Settings.Realm = realm
-		a.must(putApplication(settings))
-		a.must(reportMemory(smallNodeBytes, ""))
+		a := newSmallShopInRealm(t, realm)
 		before := a.m.UserMemoryUsage()
 		for n := 1; n <= 100; n++ {
 			a.done(setText(n, "cart", fmt.Sprintf("%s%0120d", prefix, n)))
@@ -314,11 +320,7 @@ func TestMemoryBudget_ApplicationPaysForNamesOfItsUsers(t *testing.T) {
 func TestMemoryBudget_ApplicationLendsUsersNoMemory(t *testing.T) {
 	t.Parallel()
 	for realm, prefix := range map[string]string{"": "shop/", session.ClusterRealm: ""} {
-		a := &shop{log: newLog(t, fsm.Options{}), name: "shop", ids: 100}
-		settings := application("shop", 0)
-		settings.Settings.Realm = realm
-		a.must(putApplication(settings))
-		a.must(reportMemory(smallNodeBytes, ""))
+		a := newSmallShopInRealm(t, realm)
 		a.must(putUser(account("ann", "a hash", fsmpb.Role_ROLE_USER)))
 		a.must(create(trustedLogin(5000, "bob")))
 		if got, want := a.m.UserMemoryBytes(), a.m.MemoryBytes(); got != want {
