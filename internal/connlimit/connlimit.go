@@ -2,8 +2,9 @@
 //
 // A connection is either in use or idle. When a limit is reached, a new connection evicts one of those that have been
 // idle longest. A connection in use counts as idle while the server waits for its client, or once its request is slow.
-// Pinned connections are never evicted. If requests take most of a full port, the client subnet with the most gives way
-// instead, also behind a trusted proxy.
+// Pinned connections are never evicted. If requests take most of a full port, the client with the most gives way
+// instead, also behind a trusted proxy. A client is a subnet with a recent valid key, or the other subnets of an
+// allocation together.
 //
 // The processors are shared, too: TLS handshakes, long headers, long input and pipelined requests take turns by subnet,
 // and on a crowded port all requests do.
@@ -261,7 +262,7 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 	case int(lim.open.Load()) >= lim.limits.Total:
 		victim = lim.forwarded.victim(lim.limits.Total)
 		if victim == nil {
-			client := lim.occupancyLocked(lim.sharedAllocation(*c.key.Load()), subnet.Len())
+			client := newOccupancy(&lim.allocations, lim.sharedAllocation(*c.key.Load()), subnet.Len())
 			victim = lim.chooseVictimOnFullPortLocked(client)
 		}
 		if victim == nil {

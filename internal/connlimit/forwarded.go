@@ -1,6 +1,7 @@
 package connlimit
 
 import (
+	"cmp"
 	"container/list"
 	"net/netip"
 
@@ -10,8 +11,14 @@ import (
 // forwardedRequests holds the connections of trusted proxies that carry a parsed request, by the subnet of its client.
 // Limiter.mu guards it.
 type forwardedRequests struct {
-	subnets map[netip.Addr]*list.List // of *Conn, oldest request first; no empty lists
-	entries map[*Conn]forwardedEntry
+	subnets     map[netip.Addr]*forwardedSubnet // none without requests
+	entries     map[*Conn]forwardedEntry
+	allocations subnetCounts // requests by forwardedSubnet.allocation
+}
+
+type forwardedSubnet struct {
+	requests   list.List  // of *Conn, oldest first
+	allocation netip.Addr // see occupancy; as of its latest request
 }
 
 type forwardedEntry struct {
@@ -20,18 +27,27 @@ type forwardedEntry struct {
 }
 
 func newForwardedRequests() forwardedRequests {
-	return forwardedRequests{subnets: map[netip.Addr]*list.List{}, entries: map[*Conn]forwardedEntry{}}
+	return forwardedRequests{subnets: map[netip.Addr]*forwardedSubnet{}, entries: map[*Conn]forwardedEntry{}}
+}
+
+// forwardedClient is the origin of a proxy's request.
+type forwardedClient struct {
+	subnet     netip.Addr
+	allocation netip.Addr // see occupancy
 }
 
 // put replaces any earlier request of c.
-func (f *forwardedRequests) put(c *Conn, client netip.Addr) {
+func (f *forwardedRequests) put(c *Conn, client forwardedClient) {
 	f.remove(c)
-	subnet := clientnet.Subnet(client)
-	if f.subnets[subnet] == nil {
-		f.subnets[subnet] = list.New()
+	subnet := f.subnets[client.subnet]
+	if subnet == nil {
+		subnet = new(forwardedSubnet)
+		f.subnets[client.subnet] = subnet
 	}
-	element := f.subnets[subnet].PushBack(c)
-	f.entries[c] = forwardedEntry{subnet, element}
+	f.allocations.add(subnet.allocation, -subnet.requests.Len())
+	subnet.allocation = client.allocation
+	f.entries[c] = forwardedEntry{client.subnet, subnet.requests.PushBack(c)}
+	f.allocations.add(subnet.allocation, subnet.requests.Len())
 }
 
 func (f *forwardedRequests) remove(c *Conn) {
@@ -40,36 +56,43 @@ func (f *forwardedRequests) remove(c *Conn) {
 		return
 	}
 	delete(f.entries, c)
-	requests := f.subnets[entry.subnet]
-	requests.Remove(entry.element)
-	if requests.Len() == 0 {
+	subnet := f.subnets[entry.subnet]
+	subnet.requests.Remove(entry.element)
+	f.allocations.add(subnet.allocation, -1)
+	if subnet.requests.Len() == 0 {
 		delete(f.subnets, entry.subnet)
 	}
 }
 
-// victim returns the oldest request of the subnet with the most, on a full port of total connections. That request need
-// not be slow: a flood that repeats each evicted request soon has no slow ones. It returns nil if all subnets are
-// small, or if other connections take half of the port.
+// victim returns the oldest request of the largest client's largest subnet, on a full port of total connections. That
+// request need not be slow: a flood that repeats each evicted request soon has no slow ones. It returns nil if all
+// clients are small, or if other connections take half of the port.
 func (f *forwardedRequests) victim(total int) (oldest *Conn) {
 	if len(f.entries) <= total/2 {
 		return nil
 	}
-	most := smallSubnet
-	for _, requests := range f.subnets {
-		if requests.Len() > most {
-			most = requests.Len()
-			oldest = requests.Front().Value.(*Conn)
+	var most occupancy
+	for _, subnet := range f.subnets {
+		client := newOccupancy(&f.allocations, subnet.allocation, subnet.requests.Len())
+		if cmp.Or(client.total()-most.total(), client.ofSubnet-most.ofSubnet) > 0 {
+			most = client
+			oldest = subnet.requests.Front().Value.(*Conn)
 		}
+	}
+	if most.total() <= smallSubnet {
+		return nil
 	}
 	return oldest
 }
 
 // beginForwardedRequest counts a proxy's connection as client's, until endForwardedRequest or its removal.
 func (c *Conn) beginForwardedRequest(client netip.Addr) {
+	subnet := clientnet.Subnet(client)
+	allocation := c.limiter.sharedAllocation(subnetKey{subnet: subnet})
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	if !c.removed {
-		c.limiter.forwarded.put(c, client)
+		c.limiter.forwarded.put(c, forwardedClient{subnet: subnet, allocation: allocation})
 	}
 }
 

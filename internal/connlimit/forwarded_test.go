@@ -5,7 +5,9 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 const proxyAddress = "10.0.0.1"
@@ -39,6 +41,34 @@ func TestProxy_ClientThatFillsPortDisplacesItsOwnRequests(t *testing.T) {
 	p.beginRequests("flood", "198.51.100.1", 62)
 	p.beginRequests("new login", "192.0.2.3", 1)
 	p.wantClosed("flood 0", "flood 1", "flood 2")
+}
+
+func TestProxy_SubnetsWithoutKeyCountAsTheirAllocation(t *testing.T) {
+	t.Parallel()
+	keys := fairqueue.NewAuthenticatedSubnets()
+	p := newPort(t, connlimit.Limits{Total: 100, Trusted: netip.Addr.IsPrivate, Authenticated: keys})
+	p.beginRequests("service before its login", "198.51.200.1", 39)
+	keys.Add(clientnet.Subnet(netip.MustParseAddr("198.51.200.1")), fairqueue.Principal{Name: "shop"})
+	p.beginRequests("service", "198.51.200.1", 1)
+	p.beginRequests("neighbor", "198.51.201.1", 1)
+	for i := range 19 {
+		p.beginRequests(fmt.Sprint("flood ", i), fmt.Sprintf("198.51.%d.1", i), 2)
+	}
+	p.beginRequests("largest of flood", "198.51.100.1", 21)
+	p.beginRequests("login", "192.0.2.1", 2)
+	p.wantClosed("largest of flood 0", "largest of flood 1")
+}
+
+func TestProxy_FinishedRequestsDoNotCountAsTheirAllocations(t *testing.T) {
+	t.Parallel()
+	p := newProxyPort(t, 80)
+	p.beginRequests("neighbor", "198.51.201.1", 1)
+	for _, c := range p.beginRequests("earlier flood", "198.51.100.1", 39) {
+		c.SetInUse(false)
+	}
+	p.beginRequests("flood", "203.0.113.1", 35)
+	p.beginRequests("login", "192.0.2.1", 6)
+	p.wantClosed("flood 0")
 }
 
 func TestProxy_KeepsRequestsWhileOtherConnectionsTakeHalfOfPort(t *testing.T) {

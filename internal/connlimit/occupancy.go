@@ -18,13 +18,24 @@ type occupancy struct {
 	ofSubnet     int
 }
 
+// newOccupancy takes the counts of all allocations, and the allocation and count of one subnet.
+func newOccupancy(allocations *subnetCounts, allocation netip.Addr, ofSubnet int) occupancy {
+	o := occupancy{allocation: allocation, ofSubnet: ofSubnet}
+	if allocation.IsValid() {
+		o.ofAllocation = allocations.bySubnet[allocation]
+	}
+	return o
+}
+
+// total returns the connections of the whole client.
+func (o occupancy) total() int { return max(o.ofSubnet, o.ofAllocation) }
+
 // exceeds reports whether o is not small, and has more than factor times the connections of other. The factor
 // does not apply if other is small. Subnets of one allocation are compared with each other.
 func (o occupancy) exceeds(other occupancy, factor int) bool {
 	own, others := o.ofSubnet, other.ofSubnet
 	if o.allocation != other.allocation {
-		own = max(own, o.ofAllocation)
-		others = max(others, other.ofAllocation)
+		own, others = o.total(), other.total()
 	}
 	if others <= smallSubnet {
 		return own > smallSubnet
@@ -41,13 +52,9 @@ func (lim *Limiter) sharedAllocation(key subnetKey) netip.Addr {
 	return clientnet.Allocation(key.subnet)
 }
 
-func (lim *Limiter) occupancyLocked(allocation netip.Addr, ofSubnet int) occupancy {
-	return occupancy{allocation: allocation, ofAllocation: lim.allocations.bySubnet[allocation], ofSubnet: ofSubnet}
-}
-
 // occupancyLocked is that of the client of c, which must be enlisted.
 func (c *Conn) occupancyLocked() occupancy {
-	return c.limiter.occupancyLocked(c.allocation, c.subnet.Len())
+	return newOccupancy(&c.limiter.allocations, c.allocation, c.subnet.Len())
 }
 
 // setAllocationLocked counts c towards an allocation, or towards none if that is invalid.
