@@ -249,7 +249,9 @@ func (s *state) changeUser(slot userSlot, c userChange, exceptID []byte) {
 		s.users.setVerifier(u, nil)
 	}
 	if c.name != "" {
+		s.adjustServiceNameCharges(slot, -1)
 		s.users.rename(slot, u, c.name)
+		s.adjustServiceNameCharges(slot, 1)
 		s.users.setVerifier(u, nil)         // it is bound to the old name
 		revokeAll = revokeAll || u.hasPin() // so are refresh tokens
 	}

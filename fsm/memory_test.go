@@ -69,7 +69,11 @@ func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
 				noteVersions(h, l.apply(h.entry()...))
 			}
 			want, wantOfUsers := l.m.MemoryBytes(), l.m.UserMemoryBytes()
+			wantOfServices := l.m.ServiceBytes()
 			l.reinstall()
+			if got := l.m.ServiceBytes(); got != wantOfServices {
+				t.Fatalf("seed %d, entry %d: services have %d bytes after a restore, want %d", seed, l.index, got, wantOfServices)
+			}
 			if got := l.m.UserMemoryBytes(); got != wantOfUsers {
 				t.Fatalf("seed %d, entry %d: users have %d bytes after a restore, want %d", seed, l.index, got, wantOfUsers)
 			}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -29,17 +30,53 @@ func (ss *sessionTable) isFromService(r *sessionRec) bool {
 	return r.methods&confinedToPolicy != 0
 }
 
+// serviceSessionBytes is charged for each session of a service, besides its blobs. It includes a user record, which the
+// session may be alone in keeping, and the optional fields, which a touch can add without a check of the memory.
+const serviceSessionBytes = budget.SessionRecordBytes + budget.UserRecordBytes + optionalFieldsBytes
+
+// optionalFieldsBytes is the size class of optionalFields with an idle timeout and relations.
+const optionalFieldsBytes = 48
+
 // adjustServiceCharge adds a session to (delta = 1) or removes it from (delta = -1) the memory that the services of its
-// policy are charged. The charge includes a user record, which the session may be alone in keeping.
+// policy are charged, except for its user's name.
 func (ss *sessionTable) adjustServiceCharge(r *sessionRec, delta int64) {
 	if !ss.isFromService(r) {
 		return
 	}
-	blobs := len(ss.arena.Get(r.userAgent)) + len(ss.arena.Get(r.attributes)) + len(ss.arena.Get(r.keyHistory))
-	if r.requiresDeviceBinding() {
-		blobs += len(ss.arena.Get(ss.optionalFieldsOf(r).device.keys))
+	relations := ss.relationsOf(r)
+	relations.claims = sessionClaims{} // they change without an adjustment, and no service chooses them
+	blobs := [...][]byte{
+		ss.arena.Get(r.userAgent), ss.arena.Get(r.attributes), ss.arena.Get(r.keyHistory),
+		relations.encode(), ss.arena.Get(ss.optionalFieldsOf(r).device.keys),
 	}
-	ss.serviceBytes[r.policy] += delta * int64(budget.SessionRecordBytes+budget.UserRecordBytes+blobs)
+	bytes := int64(serviceSessionBytes)
+	for _, blob := range blobs {
+		if len(blob) > 0 {
+			bytes += mem.BlobSize(len(blob))
+		}
+	}
+	ss.serviceBytes[r.policy] += delta * bytes
+}
+
+// adjustServiceNameCharge is adjustServiceCharge for the name of the session's user.
+func (s *state) adjustServiceNameCharge(r *sessionRec, delta int64) {
+	if s.sessions.isFromService(r) {
+		s.sessions.serviceBytes[r.policy] += delta * mem.BlobSize(len(s.users.name(r.user)))
+	}
+}
+
+// adjustServiceNameCharges is adjustServiceNameCharge for all sessions of a user. A rename needs it before and after.
+func (s *state) adjustServiceNameCharges(user userSlot, delta int64) {
+	for _, permanent := range []bool{false, true} {
+		first := *s.users.links.At(user).ringHead(permanent)
+		for slot := first; slot != 0; {
+			s.adjustServiceNameCharge(s.sessions.at(slot), delta)
+			slot = s.sessions.nextInRing(slot, ofUser)
+			if slot == first {
+				break
+			}
+		}
+	}
 }
 
 // checkSessionGrowth is checkMemoryGrowth for bytes that are added to a session, or to a new delegated one of it.

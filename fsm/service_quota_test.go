@@ -118,6 +118,60 @@ func TestServiceQuota_LeavesMemoryForOtherLogins(t *testing.T) {
 	}
 }
 
+// loginWithLongFields is loginBy with every field that the memory of a session depends on.
+func (s *services) loginWithLongFields(service int) *fsmpb.Command {
+	command := s.loginBy(service)
+	c := command.GetCreateSession()
+	c.User += strings.Repeat("n", 110)
+	c.Label = strings.Repeat("l", 60)
+	c.UserAgent = strings.Repeat("a", 31) // just above a size class
+	c.SubjectHash = identityOf(s.last)
+	c.IdleMs = new(int64(30_000))
+	return command
+}
+
+func TestServiceQuota_ChargesAllMemoryOfSessions(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	empty := s.m.MemoryBytes()
+	for range 100 {
+		s.must(s.loginWithLongFields(greedyKey))
+		parent := s.last
+		s.must(delegate(delegation(parent, s.nextKey())))
+	}
+	if held, charged := s.m.MemoryBytes()-empty, s.m.ServiceBytes(); charged < held {
+		t.Errorf("the service holds %d bytes, and is charged %d", held, charged)
+	}
+}
+
+func TestServiceQuota_LeavesRoomForServiceWithTwoFifths(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	for s.m.UserMemoryUsage() < 0.4 {
+		s.must(s.loginBy(modestKey))
+		s.must(fillAttributes(s.last))
+	}
+	for s.fits(s.loginWithLongFields(greedyKey)) {
+	}
+	s.must(s.loginBy(modestKey))
+}
+
+func TestServiceQuota_FollowsRenameOfUser(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	for range 2 {
+		c := s.loginBy(greedyKey)
+		c.GetCreateSession().User = "ann"
+		s.must(c)
+	}
+	s.must(update(&fsmpb.PutUser{Name: "ann", NewName: strings.Repeat("n", 100)}))
+	charged := s.m.ServiceBytes()
+	s.reinstall()
+	if got := s.m.ServiceBytes(); got != charged {
+		t.Errorf("the service is charged %d bytes after a restore, and %d before", got, charged)
+	}
+}
+
 func TestServiceQuota_BoundsGrowthOfExistingSessions(t *testing.T) {
 	t.Parallel()
 	for name, grow := range serviceGrowths {

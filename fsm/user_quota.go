@@ -43,6 +43,7 @@ func (s *state) chargeWithAttributesKiB(r *sessionRec, attributes []byte) int64 
 // adjustCharges adds a session to (delta = 1) or removes it from (delta = -1) the quotas of its user and its service.
 func (s *state) adjustCharges(r *sessionRec, delta int64) {
 	s.sessions.adjustServiceCharge(r, delta)
+	s.adjustServiceNameCharge(r, delta)
 	s.sessions.adjustRenewalReserve(r, delta)
 	s.users.addCharge(r.user, r.isPermanent(), delta*s.chargeKiB(r))
 }
