@@ -66,11 +66,18 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 		// It may call the service several times.
 		c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
 	}
-	if r := c.Request(); !isCheck(r.Method, c.Path()) && !isProbe(c.Path()) {
+	switch r := c.Request(); {
+	case isCheck(r.Method, c.Path()):
+		inProgress := rt.checks.Add(1)
+		defer rt.checks.Add(-1)
+		if inProgress > maxUnpacedChecks {
+			c.SetRequest(r.WithContext(rt.withTurns(r.Context(), rt.checkTurns, r)))
+		}
+	case !isProbe(c.Path()):
 		ctx, slot := contract.WithRequestSlot(r.Context(), requestKind(r.Method))
 		defer slot.Release()
 		c.Response().Before(slot.EndEncoding)
-		c.SetRequest(r.WithContext(rt.withTurns(ctx, r)))
+		c.SetRequest(r.WithContext(rt.withTurns(ctx, rt.turns, r)))
 	}
 	var code session.Code
 	if err := rt.callWithRecover(c, next); err != nil {
@@ -132,6 +139,9 @@ func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err er
 	}
 	if err := httpx.RequireNoBody(r); err != nil {
 		return err
+	}
+	if isCheck(r.Method, c.Path()) { // its turn follows its read index
+		return next(c)
 	}
 	if err := contract.TakeTurn(r.Context()); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"sync/atomic"
 
 	"github.com/labstack/echo/v4"
 
@@ -38,7 +39,9 @@ type router struct {
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 
 	rejections fairqueue.RejectionPacer // of direct clients without a key
-	turns      *requestTurns
+	turns      *requestTurns            // of requests other than checks and probes
+	checkTurns *requestTurns
+	checks     atomic.Int64 // in progress
 	shedLog    loglimit.Limiter
 }
 
@@ -46,7 +49,8 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	c, forOperatorSocket := &s.config, kind == operatorSocket
 	h := &router{
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
-		turns: newRequestTurns(s.authenticated),
+		turns:      newRequestTurns(s.authenticated, fairqueue.TurnsConfig{PerSlice: requestsPerSlice}),
+		checkTurns: newRequestTurns(s.authenticated, fairqueue.TurnsConfig{PerSlice: checksPerSlice, AdmitsAll: true}),
 	}
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -15,9 +16,18 @@ import (
 // A short request can cost milliseconds, for example for a signature. So every request except a check or a probe
 // takes a turn whenever it becomes runnable: once it is complete, and after each read index. Routes need no code for
 // that.
+//
+// A check is cheap, but most of its work follows its read index, which could put thousands in front of Raft's
+// heartbeats. So while many checks are in progress, further ones take a turn after their read index.
 
-// requestsPerSlice suits requests of up to a millisecond; see fairqueue.TurnsConfig.
-const requestsPerSlice = 16
+const (
+	// requestsPerSlice suits requests of up to a millisecond; see fairqueue.TurnsConfig.
+	requestsPerSlice = 16
+	// checksPerSlice leaves a client at least 1,000 checks a second on a saturated node.
+	checksPerSlice = 64
+	// maxUnpacedChecks are in progress at a listener without turns. Together they take about 10 ms.
+	maxUnpacedChecks = 128
+)
 
 // The subnets without a recent valid key have two flows, within which allocations and their subnets take turns. A flood
 // from hundreds of subnets thus gets one share, and a new client does not wait for a turn of each.
@@ -36,8 +46,8 @@ type requestTurns struct {
 	requests fairqueue.RecentAttempts // of the unauthenticated subnets
 }
 
-func newRequestTurns(subnets *fairqueue.AuthenticatedSubnets) *requestTurns {
-	c := fairqueue.TurnsConfig{Work: "requests from this subnet", PerSlice: requestsPerSlice}
+func newRequestTurns(subnets *fairqueue.AuthenticatedSubnets, c fairqueue.TurnsConfig) *requestTurns {
+	c.Work = "requests from this subnet"
 	return &requestTurns{subnets: subnets, authenticated: fairqueue.NewTurns(c), unauthenticated: fairqueue.NewTurns(c)}
 }
 
@@ -70,12 +80,12 @@ func (rt *router) subnetOf(r *http.Request) netip.Addr {
 }
 
 // withTurns returns ctx with the turns of the request's subnet.
-func (rt *router) withTurns(ctx context.Context, r *http.Request) context.Context {
+func (rt *router) withTurns(ctx context.Context, turns *requestTurns, r *http.Request) context.Context {
 	subnet := rt.subnetOf(r)
-	take := rt.turns.begin(subnet, rt.server.yield)
+	take := turns.begin(subnet, rt.server.yield)
 	return contract.WithTurns(ctx, func(ctx context.Context) error {
 		err := take(ctx)
-		if err != nil && ctx.Err() == nil { // the client is still waiting
+		if err != nil && !errors.Is(ctx.Err(), context.Canceled) { // the client is still waiting
 			rt.shedLog.Log(rt.server.config.Logger, slog.LevelWarn, "shed",
 				"overloaded: rejecting the requests of a subnet that exceeds its share", "subnet", subnet.String())
 		}

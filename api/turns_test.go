@@ -304,6 +304,52 @@ func TestTurns_FollowTheReadIndexExceptInChecksAndProbes(t *testing.T) {
 	}
 }
 
+// withWaitingChecks starts n checks from one subnet. They get their read index when release is called.
+func (h *fixture) withWaitingChecks(r request, n int) (release func() (statuses map[int]int)) {
+	readIndex := make(chan struct{})
+	h.service.SetHook(func(context.Context, string, contract.Call) error {
+		<-readIndex
+		return nil
+	})
+	results := make(chan int)
+	for range n {
+		go func() { results <- h.do(r.from("10.0.7.9")).StatusCode }()
+	}
+	synctest.Wait()
+	return func() map[int]int {
+		close(readIndex)
+		statuses := map[int]int{}
+		for range n {
+			statuses[<-results]++
+		}
+		return statuses
+	}
+}
+
+const unpacedChecks = 128
+
+func TestTurns_FollowTheReadIndexOfChecksInCrowd(t *testing.T) {
+	t.Parallel()
+	for _, target := range []string{"/v1/session", "/v1/forward-auth"} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newProxiedFixture(t, func(*api.Config) {})
+			var turns atomic.Int64
+			h.server.SetYield(func() { turns.Add(1) })
+			check := request{method: "GET", target: target, key: h.user}
+			for _, test := range []struct{ checks, wantTurns int }{{unpacedChecks + 1, 1}, {unpacedChecks, 0}} {
+				turns.Store(0)
+				release := h.withWaitingChecks(check, test.checks)
+				before := int(turns.Load())
+				release()
+				if got := int(turns.Load()); before != 0 || got != test.wantTurns {
+					t.Errorf("%d checks of %s took %d turns, %d of them before the read index; want %d after it",
+						test.checks, target, got, before, test.wantTurns)
+				}
+			}
+		})
+	}
+}
+
 func TestTurns_GrowWithTheBody(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)

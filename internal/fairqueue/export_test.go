@@ -12,7 +12,7 @@ func NewTimeSlicedSlot(pause func()) *Semaphore {
 // NewTurnsWithOneSlot is NewTurns for any number of processors.
 func NewTurnsWithOneSlot(c TurnsConfig) *Turns {
 	t := NewTurns(c)
-	t.slots = NewSemaphore(1, c.Work)
+	t.slots.free = 1
 	return t
 }
 

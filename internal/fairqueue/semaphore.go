@@ -17,9 +17,10 @@ const slotCost = time.Millisecond
 
 // Semaphore limits concurrent work, and shares its slots between flows. Its methods are safe for concurrent use.
 type Semaphore struct {
-	work    string
-	perFlow int
-	pause   func() // at the end of a time slice; nil = no time slices
+	work      string
+	perFlow   int
+	pause     func() // at the end of a time slice; nil = no time slices
+	admitsAll bool   // see TurnsConfig.AdmitsAll
 
 	mu      sync.Mutex
 	free    int
@@ -161,7 +162,7 @@ func (s *Semaphore) takeSlotOrEnqueue(
 	if s.held[flow] > 0 { // it gets its own slots back, however long other flows keep theirs
 		admits = s.waiting.admitsAtGroupRate
 	}
-	if !admits(ctx, path, slotCost) {
+	if !s.admitsAll && !admits(ctx, path, slotCost) {
 		return nil, false
 	}
 	return s.waiting.Push(path, slotCost, slotRequest{flow: flow, granted: make(chan struct{})}), true
@@ -169,7 +170,7 @@ func (s *Semaphore) takeSlotOrEnqueue(
 
 // await reports whether the request got a slot in time.
 func (s *Semaphore) await(ctx context.Context, request *Item[string, slotRequest]) bool {
-	if deadline, limited := ctx.Deadline(); limited {
+	if deadline, limited := ctx.Deadline(); limited && !s.admitsAll {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()

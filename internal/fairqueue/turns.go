@@ -27,7 +27,7 @@ type Turns struct {
 	config TurnsConfig
 }
 
-// TurnsConfig configures Turns. Only MaxCost is optional.
+// TurnsConfig configures Turns. MaxCost and AdmitsAll are optional.
 type TurnsConfig struct {
 	Work string // a plural noun for error messages
 	// PerSlice is how many computations a slot starts at most in a millisecond of its time slice. It bounds those that
@@ -36,12 +36,17 @@ type TurnsConfig struct {
 	// MaxCost limits what one turn counts, if no computation takes longer. On a busy node, the wait for a processor also
 	// measures the work of other flows. 0 means no limit.
 	MaxCost time.Duration
+	// AdmitsAll makes Take wait until its context is done, instead of rejecting early. It suits computations that cost
+	// little more than their rejection: a flood that waits uses no processor, and one that is rejected returns at once.
+	AdmitsAll bool
 }
 
 // NewTurns returns Turns without waiting goroutines.
 func NewTurns(c TurnsConfig) *Turns {
 	c.MaxCost = cmp.Or(c.MaxCost, math.MaxInt64)
-	return &Turns{slots: NewSemaphore(max(2, runtime.GOMAXPROCS(0)), c.Work), config: c}
+	slots := NewSemaphore(max(2, runtime.GOMAXPROCS(0)), c.Work)
+	slots.admitsAll = c.AdmitsAll
+	return &Turns{slots: slots, config: c}
 }
 
 // Take waits for a turn of flow. yield is nil, except in tests, where it replaces both runtime.Gosched and Pause. The

@@ -43,6 +43,37 @@ func TestTurns_BacklogPassesRunQueueOncePerSlice(t *testing.T) {
 	})
 }
 
+// Time is simulated. A hundred computations arrive in a second, several times what the slot starts.
+func TestTurns_AdmitsAllRejectsOnlyAtDeadline(t *testing.T) {
+	t.Parallel()
+	const timeout = 5 * time.Second
+	for _, admitsAll := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: 1, AdmitsAll: admitsAll})
+			var rejected, rejectedEarly atomic.Int64
+			var callers sync.WaitGroup
+			for range 400 {
+				callers.Go(func() {
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					defer cancel()
+					if turns.Take(ctx, "shop", func() { time.Sleep(time.Second) }) == nil {
+						return
+					}
+					rejected.Add(1)
+					if ctx.Err() == nil {
+						rejectedEarly.Add(1)
+					}
+				})
+				time.Sleep(10 * time.Millisecond)
+			}
+			callers.Wait()
+			if rejected.Load() == 0 || (rejectedEarly.Load() == 0) != admitsAll {
+				t.Errorf("AdmitsAll %t: %d were rejected, %d of them early", admitsAll, rejected.Load(), rejectedEarly.Load())
+			}
+		})
+	}
+}
+
 // Time is simulated. Other work makes each pass through the run queue long.
 func TestTurns_SlowPassStartsSeveralComputations(t *testing.T) {
 	t.Parallel()
