@@ -2,10 +2,12 @@ package api_test
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/backchannel"
@@ -14,8 +16,10 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -24,13 +28,18 @@ import (
 // calls whose context is done.
 func (h *fixture) doAfterDisconnect(r request) *http.Response {
 	h.t.Helper()
+	return h.doAfterDisconnectOf(h.t.Context(), r)
+}
+
+func (h *fixture) doAfterDisconnectOf(conn context.Context, r request) *http.Response {
+	h.t.Helper()
 	h.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
 		if ctx.Err() != nil {
 			return contract.ErrNoQuorum()
 		}
 		return nil
 	})
-	ctx, cancel := context.WithCancel(h.t.Context())
+	ctx, cancel := context.WithCancel(conn)
 	cancel()
 	return h.send(r.build().WithContext(ctx), false)
 }
@@ -57,6 +66,30 @@ func TestDisconnect_CancelsNoRevocation(t *testing.T) {
 			}
 			h.doAfterDisconnect(r)
 			wantProblem(t, h.do(check), http.StatusUnauthorized, session.CodeUnauthenticated)
+		})
+	}
+}
+
+// resetConn is the connection of a client that has left.
+type resetConn struct{ forwardingConn }
+
+func (resetConn) Read([]byte) (int, error) { return 0, io.EOF }
+
+func TestDisconnect_CancelsRevocationsOfFlood(t *testing.T) {
+	t.Parallel()
+	for abandoned, wantStatus := range map[int]int{100: http.StatusUnauthorized, 300: http.StatusOK} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newFixture(t)
+			conn := connlimit.New(connlimit.Limits{Total: 1}).Add(resetConn{})
+			for range abandoned {
+				conn.BeginRequest()
+				_, _ = conn.Read(make([]byte, 1))
+			}
+			logout := request{method: "DELETE", target: "/v1/session", key: h.user}
+			h.doAfterDisconnectOf(httpx.WithLimitedConn(t.Context(), conn), logout)
+			if got := h.do(request{method: "GET", target: "/v1/session", key: h.user}).StatusCode; got != wantStatus {
+				t.Errorf("after %d abandoned requests: the check got %d, want %d", abandoned, got, wantStatus)
+			}
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
@@ -20,56 +21,90 @@ const (
 	// timeouts abandon some, too.
 	minSubnetAbandoned = 4
 	minPortAbandoned   = 256
+	// One request suffices if the subnet's client has minClientAbandoned, or a flood could spread over more subnets.
+	minClientAbandoned = 16
 	// maxAbandoningSubnets bounds the memory of one window.
 	maxAbandoningSubnets = 1 << 14
-	// maxPenalizedWaiters is shared by the penalized subnets; one gets half.
+	// maxPenalizedWaiters is shared by the clients of the penalized subnets; one gets half.
 	maxPenalizedWaiters = 256
 )
 
-// subnetCounts is a sum, and its parts by subnet. The zero value is empty.
-type subnetCounts struct {
-	total    int
-	bySubnet map[netip.Addr]int // no zero values
-}
-
-func (c *subnetCounts) add(subnet netip.Addr, n int) {
-	if c.bySubnet == nil {
-		c.bySubnet = map[netip.Addr]int{}
-	}
-	c.total += n
-	c.bySubnet[subnet] += n
-	if c.bySubnet[subnet] == 0 {
-		delete(c.bySubnet, subnet)
-	}
-}
-
-// abandonedRequests decides which subnets of a port are penalized. The zero value is empty, and it is safe for
-// concurrent use.
+// abandonedRequests decides which subnets of a port are penalized. It is safe for concurrent use.
 type abandonedRequests struct {
+	authenticated *fairqueue.AuthenticatedSubnets
+
 	mu           sync.Mutex
-	newer, older subnetCounts
+	newer, older abandonedInWindow
 	rotatedAt    time.Time
-	waiters      subnetCounts // penalized connections that have not had their first turn
+	waiters      counts[string] // penalized connections that have not had their first turn, by client
+}
+
+type abandonedInWindow struct {
+	subnets counts[netip.Addr]
+	clients counts[string]
+}
+
+// clientOf names the flow of a subnet's turns: its principal, or else its allocation.
+func (a *abandonedRequests) clientOf(subnet netip.Addr) string {
+	if path, isAuthenticated := a.authenticated.Path(subnet); isAuthenticated {
+		return path[0]
+	}
+	return clientnet.Allocation(subnet).String()
 }
 
 func (a *abandonedRequests) rotateLocked() {
 	age := time.Since(a.rotatedAt)
-	if age < abandonWindow && len(a.newer.bySubnet) < maxAbandoningSubnets {
+	if age < abandonWindow && len(a.newer.subnets.byKey) < maxAbandoningSubnets {
 		return
 	}
 	a.older = a.newer
 	if age >= 2*abandonWindow {
-		a.older = subnetCounts{}
+		a.older = abandonedInWindow{}
 	}
-	a.newer = subnetCounts{}
+	a.newer = abandonedInWindow{}
 	a.rotatedAt = time.Now()
 }
 
 func (a *abandonedRequests) add(subnet netip.Addr) {
+	client := a.clientOf(subnet)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.rotateLocked()
-	a.newer.add(subnet, 1)
+	a.addLocked(subnet, client)
+}
+
+func (a *abandonedRequests) addLocked(subnet netip.Addr, client string) {
+	a.newer.subnets.add(subnet, 1)
+	a.newer.clients.add(client, 1)
+}
+
+// recentlyAbandoned counts the requests of one subnet and of its client.
+type recentlyAbandoned struct {
+	client             string
+	ofSubnet, ofClient int
+}
+
+// recentLocked returns the zero value if the port has few abandoned requests, or the subnet has none.
+func (a *abandonedRequests) recentLocked(subnet netip.Addr) recentlyAbandoned {
+	a.rotateLocked()
+	ofPort := a.newer.subnets.total + a.older.subnets.total
+	ofSubnet := a.newer.subnets.byKey[subnet] + a.older.subnets.byKey[subnet]
+	if ofPort < minPortAbandoned || ofSubnet == 0 {
+		return recentlyAbandoned{}
+	}
+	client := a.clientOf(subnet)
+	ofClient := a.newer.clients.byKey[client] + a.older.clients.byKey[client]
+	return recentlyAbandoned{client: client, ofSubnet: ofSubnet, ofClient: ofClient}
+}
+
+func (r recentlyAbandoned) isPenalized() bool {
+	return r.ofSubnet >= minSubnetAbandoned || r.ofClient >= minClientAbandoned
+}
+
+func (a *abandonedRequests) isFlooding(subnet netip.Addr) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.recentLocked(subnet).ofClient >= minClientAbandoned
 }
 
 // admits reports whether subnet may open another connection. A rejection counts as an abandoned request, or it would
@@ -77,43 +112,50 @@ func (a *abandonedRequests) add(subnet netip.Addr) {
 func (a *abandonedRequests) admits(subnet netip.Addr) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	waiters := a.waiters.bySubnet[subnet]
+	recent := a.recentLocked(subnet)
+	if !recent.isPenalized() {
+		return true
+	}
+	waiters := a.waiters.byKey[recent.client]
 	if waiters == 0 || fairqueue.MayTakeSlot(waiters, maxPenalizedWaiters-a.waiters.total) {
 		return true
 	}
-	a.rotateLocked()
-	a.newer.add(subnet, 1)
+	a.addLocked(subnet, recent.client)
 	return false
 }
 
-// beginWaitIfPenalized reports whether subnet is penalized. The caller must then call endWait.
-func (a *abandonedRequests) beginWaitIfPenalized(subnet netip.Addr) bool {
+// beginWaitIfPenalized reports whether subnet is penalized. The caller must then call endWait for client.
+func (a *abandonedRequests) beginWaitIfPenalized(subnet netip.Addr) (client string, isPenalized bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.rotateLocked()
-	ofPort, ofSubnet := a.newer.total+a.older.total, a.newer.bySubnet[subnet]+a.older.bySubnet[subnet]
-	if ofPort < minPortAbandoned || ofSubnet < minSubnetAbandoned {
-		return false
+	recent := a.recentLocked(subnet)
+	if !recent.isPenalized() {
+		return "", false
 	}
-	a.waiters.add(subnet, 1)
-	return true
+	a.waiters.add(recent.client, 1)
+	return recent.client, true
 }
 
-func (a *abandonedRequests) endWait(subnet netip.Addr) {
+func (a *abandonedRequests) endWait(client string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.waiters.add(subnet, -1)
+	a.waiters.add(client, -1)
 }
 
 // watchForAbandonment precedes each request. No read or write of a quick one fails if its client has left, so a crowded
-// port asks the kernel, once for each connection.
+// port asks the kernel, once for each connection. It ends a flood's request at once, because net/http notices a
+// disconnect only after the handler has read the body.
 func (c *Conn) watchForAbandonment() {
 	isFirstInCrowd := !c.hasRequests.Load() && c.limiter.open.Load() > crowd
-	if isFirstInCrowd && socket.HasPeerClosed(c.Conn) {
-		c.countAbandoned()
+	if !isFirstInCrowd || !socket.HasPeerClosed(c.Conn) {
+		c.owesResponse.Store(true)
 		return
 	}
-	c.owesResponse.Store(true)
+	isFlooding := c.IsFlooding() // before this request counts
+	c.countAbandoned()
+	if isFlooding {
+		c.abort()
+	}
 }
 
 // countAbandoned records that the client has left before its response began.
@@ -123,12 +165,22 @@ func (c *Conn) countAbandoned() {
 	}
 }
 
+// IsFlooding reports whether the connection's subnet takes part in a flood of abandoned requests. That needs more of
+// them than a penalty, which an office can reach beside another client's flood.
+func (c *Conn) IsFlooding() bool {
+	return !c.isProxy() && c.limiter.abandoned.isFlooding(c.key.Load().subnet)
+}
+
 // awaitPenalty follows the first input of a connection.
 func (c *Conn) awaitPenalty() error {
-	lim, subnet := c.limiter, c.key.Load().subnet
-	if c.isProxy() || !lim.abandoned.beginWaitIfPenalized(subnet) {
+	if c.isProxy() {
 		return nil
 	}
-	defer lim.abandoned.endWait(subnet)
+	lim := c.limiter
+	client, isPenalized := lim.abandoned.beginWaitIfPenalized(c.key.Load().subnet)
+	if !isPenalized {
+		return nil
+	}
+	defer lim.abandoned.endWait(client)
 	return c.awaitTurn(lim.penaltyTurns)
 }

@@ -2,6 +2,7 @@ package connlimit_test
 
 import (
 	"net"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -10,42 +11,63 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-func TestAbandonedRequests_AreNoticedWithoutFailedReadOrWrite(t *testing.T) {
-	t.Parallel()
+type socketConn interface {
+	net.Conn
+	syscall.Conn
+}
+
+// unclosableConn keeps its socket open for further connections.
+type unclosableConn struct{ socketConn }
+
+func (unclosableConn) Close() error { return nil }
+
+func socketPair(t *testing.T) (client net.Conn, server unclosableConn) {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
+	client, err = net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
-	server, err := socket.Listener{Listener: l}.Accept()
+	t.Cleanup(func() { _ = client.Close() })
+	accepted, err := socket.Listener{Listener: l}.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close()
+	t.Cleanup(func() { _ = accepted.Close() })
+	return client, unclosableConn{accepted.(socketConn)}
+}
+
+func TestAbandonedRequests_AreNoticedWithoutFailedReadOrWrite(t *testing.T) {
+	t.Parallel()
+	client, server := socketPair(t)
 
 	// turnsAfterFlood lets one socket stand for all connections of a flood.
-	turnsAfterFlood := func() (turns int) {
+	turnsAfterFlood := func() (turns, canceled int) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPort(t, connlimit.Limits{Total: 1000, Yield: func() { turns++ }})
 			for range 2 * floodRequests {
-				p.set.Add(server).BeginRequest()
+				c := p.set.Add(server)
+				c.BeginRequest()
+				if c.Context().Err() != nil {
+					canceled++
+				}
 			}
 			turns = 0
 			_ = read(p.connect("next", "127.0.0.1"), 100)
 		})
-		return turns
+		return turns, canceled
 	}
-	if got := turnsAfterFlood(); got != 1 {
-		t.Errorf("while the client waits: got %d turns, want only that of a crowd", got)
+	if got, canceled := turnsAfterFlood(); got != 1 || canceled != 0 {
+		t.Errorf("while the client waits: got %d turns and %d canceled, want only the turn of a crowd", got, canceled)
 	}
 	_ = client.Close()
 	testutil.Eventually(t, "the disconnect", func() bool { return socket.HasPeerClosed(server) })
-	if got := turnsAfterFlood(); got != 2 {
-		t.Errorf("after the client has left: got %d turns, want 2", got)
+	const wantCanceled = 2*floodRequests - 128 - 256 // those after the crowd's, and after the first abandoned ones
+	if got, canceled := turnsAfterFlood(); got != 2 || canceled != wantCanceled {
+		t.Errorf("after the client has left: got %d turns and %d canceled, want 2 and %d", got, canceled, wantCanceled)
 	}
 }

@@ -80,8 +80,8 @@ type Limiter struct {
 	all         list.List // the *Conn values that Limits.Trusted does not protect, longest idle first
 	subnets     map[subnetKey]*list.List
 	forwarded   forwardedRequests
-	requests    int          // connections with isRequest
-	allocations subnetCounts // connections by Conn.allocation
+	requests    int                // connections with isRequest
+	allocations counts[netip.Addr] // connections by Conn.allocation
 }
 
 type subnetKey struct {
@@ -102,6 +102,7 @@ func New(limits Limits) *Limiter {
 		longTurns:    newTurnPools(fairqueue.TurnsConfig{PerSlice: longTurnsPerSlice}),
 		shortTurns:   newTurnPools(fairqueue.TurnsConfig{PerSlice: shortTurnsPerSlice, MaxCost: shortCost}),
 		penaltyTurns: newTurnPools(fairqueue.TurnsConfig{PerSlice: penaltyTurnsPerSlice}),
+		abandoned:    abandonedRequests{authenticated: limits.Authenticated},
 		signingSlots: newSigningSlots(), forwardedSlots: newForwardedSlots(), forwarded: newForwardedRequests(),
 	}
 }

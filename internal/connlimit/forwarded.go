@@ -13,7 +13,7 @@ import (
 type forwardedRequests struct {
 	subnets     map[netip.Addr]*forwardedSubnet // none without requests
 	entries     map[*Conn]forwardedEntry
-	allocations subnetCounts // requests by forwardedSubnet.allocation
+	allocations counts[netip.Addr] // requests by forwardedSubnet.allocation
 }
 
 type forwardedSubnet struct {

@@ -19,10 +19,10 @@ type occupancy struct {
 }
 
 // newOccupancy takes the counts of all allocations, and the allocation and count of one subnet.
-func newOccupancy(allocations *subnetCounts, allocation netip.Addr, ofSubnet int) occupancy {
+func newOccupancy(allocations *counts[netip.Addr], allocation netip.Addr, ofSubnet int) occupancy {
 	o := occupancy{allocation: allocation, ofSubnet: ofSubnet}
 	if allocation.IsValid() {
-		o.ofAllocation = allocations.bySubnet[allocation]
+		o.ofAllocation = allocations.byKey[allocation]
 	}
 	return o
 }

@@ -18,10 +18,14 @@ func WithLimitedConn(ctx context.Context, conn *connlimit.Conn) context.Context 
 }
 
 // WithoutDisconnect returns a context for a request that continues after its client has left. It still ends when the
-// server closes the connection, because an evicted one counts towards no limit. The caller must call cancel.
+// server closes the connection, because an evicted one counts towards no limit. A flood of abandoned requests would
+// fill the port, so those of its subnets do not continue. The caller must call cancel.
 func WithoutDisconnect(request context.Context) (ctx context.Context, cancel context.CancelFunc) {
-	ctx, cancelRequest := context.WithCancel(context.WithoutCancel(request))
 	conn, isLimited := request.Value(limitedConnKey{}).(*connlimit.Conn)
+	if isLimited && conn.IsFlooding() {
+		return context.WithCancel(request)
+	}
+	ctx, cancelRequest := context.WithCancel(context.WithoutCancel(request))
 	if !isLimited {
 		return ctx, cancelRequest
 	}
