@@ -418,19 +418,29 @@ func TestDirectory_Timeout(t *testing.T) {
 	if err := testutil.Pause(stopped.Process()); err != nil {
 		t.Fatal(err)
 	}
-	silent := func(c auth.DirectoryConfig, scheme string) *auth.Directory {
+	silent := func(c auth.DirectoryConfig, scheme string) func() *auth.Directory {
 		c.Servers, c.Timeout = []string{scheme + silentServer(t)}, timeout
-		return newDirectory(t, c)
+		return func() *auth.Directory { return newDirectory(t, c) }
 	}
 	insecure := openLDAP(t, stopped)
 	insecure.Insecure = true
-	for name, d := range map[string]*auth.Directory{
-		"in the TLS handshake": silent(openLDAP(t, stopped), "ldaps://"), "in StartTLS": silent(openLDAP(t, stopped),
-			"ldap://"),
-		"in the bind": silent(insecure, "ldap://"), "on a kept connection": frozen,
+	for name, open := range map[string]func() *auth.Directory{
+		"in the TLS handshake": silent(openLDAP(t, stopped), "ldaps://"),
+		"in StartTLS":          silent(openLDAP(t, stopped), "ldap://"),
+		"in the bind":          silent(insecure, "ldap://"),
+		"on a kept connection": func() *auth.Directory { return frozen },
 	} {
-		begin := time.Now()
-		_, err := d.Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
+		var (
+			d     *auth.Directory
+			begin time.Time
+			err   error
+		)
+		testutil.Eventually(t, "a login that gets past its dial", func() bool { // which a busy machine can time out
+			d = open()
+			begin = time.Now()
+			_, err = d.Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
+			return err == nil || !strings.Contains(err.Error(), "dial tcp")
+		})
 		if took := time.Since(begin); outcome(err) != "unknown" || took > late {
 			t.Errorf("%s: got %s (%v) after %v", name, outcome(err), err, took)
 		}
