@@ -23,9 +23,9 @@ import (
 const (
 	// requestsPerSlice suits requests of up to a millisecond; see fairqueue.TurnsConfig.
 	requestsPerSlice = 16
-	// checksPerSlice leaves a client at least 1,000 checks a second on a saturated node.
+	// checksPerSlice gives a client a minimum rate of 1,000 checks a second; see fairqueue.Turns.
 	checksPerSlice = 64
-	// maxUnpacedChecks are in progress at a listener without turns. Together they take about 10 ms.
+	// maxUnpacedChecks are in progress at a listener without turns, so that ordinary load does not pay for them.
 	maxUnpacedChecks = 128
 )
 
