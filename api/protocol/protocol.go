@@ -47,7 +47,7 @@ type Route struct {
 	Below   bool
 	Methods []string
 	// Revokes says that a POST can be a logout or revocation. Every POST then continues if its client disconnects, so a
-	// login needs CancelOnDisconnect.
+	// login needs CancelOnDisconnect. The requests of a client that abandons a flood of them do not continue.
 	Revokes bool
 	// Serve handles a request. It is called concurrently and must not retain Request.Body. ctx is canceled when the client
 	// disconnects, except as Revokes says.
