@@ -274,6 +274,9 @@ func TestAudit_SnapshotLeavesOneGap(t *testing.T) {
 			last = issued
 		}
 	}
+	// A compaction retains at least 64 entries, so the awaited snapshots must lie further beyond the absent node's log.
+	makeSome()
+	makeSome()
 	for range 2 { // the log is truncated after one snapshot and before the next
 		status, err := c.nodes[up].ClusterStatus(t.Context(), operator)
 		if err != nil {
@@ -330,7 +333,7 @@ func TestAudit_SnapshotLeavesOneGap(t *testing.T) {
 		if wantGaps := map[bool]int{true: 1}[i == away]; gaps != wantGaps {
 			t.Errorf("node %d has %d gaps, want %d", i+1, gaps, wantGaps)
 		}
-		if n := min(len(explained), len(whole)); !slices.Equal(explained[:n], whole[:n]) || n < 180 {
+		if n := min(len(explained), len(whole)); !slices.Equal(explained[:n], whole[:n]) || n < 300 {
 			t.Errorf(
 				"node %d: lines and gaps do not cover the whole audit log: %d lines, %d in the whole",
 				i+1,
