@@ -88,6 +88,12 @@ func (c *caller) exchange(request []byte, read func(*bufio.Reader) (outcome, err
 	return read(c.reader)
 }
 
+// abandon is a value for read that resets the connection instead of waiting for the replies.
+func (c *caller) abandon(*bufio.Reader) (outcome, error) {
+	_ = c.conn.(*net.TCPConn).SetLinger(0) // TIME_WAIT would use up the caller's ports
+	return rejected, net.ErrClosed
+}
+
 // encodeCommand returns a Redis command in RESP.
 func encodeCommand(args ...any) []byte {
 	encoded := fmt.Appendf(nil, "*%d\r\n", len(args))

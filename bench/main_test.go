@@ -65,7 +65,7 @@ func TestParse(t *testing.T) {
 		"-page-views -sessions 10": "between 1 and -sessions", "-page-views -store local": "require -store raft",
 		"-sizing -page-views": "excludes -page-views", "-sizing -sessions 0": "at least one session",
 		"-logouts -store redis": "-logouts excludes", "-pressure -sizing": "-pressure excludes",
-		"-pressure -cases nap": `unknown case "nap"`,
+		"-pressure -cases nap": `unknown case "nap"`, "-separate": "requires -pressure",
 	} {
 		var messages bytes.Buffer
 		if _, err := parse(strings.Fields(line), &messages); err == nil || !strings.Contains(messages.String(), want) {

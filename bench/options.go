@@ -136,6 +136,8 @@ func (o *options) definePressureFlags(flags *flag.FlagSet) *string {
 	flags.DurationVar(&o.pressure.period, "period", defaultPressurePeriod, "with -pressure: a third of each case")
 	flags.IntVar(&o.pressure.bystanderRate, "bystander-rate", defaultBystanderRate,
 		"with -pressure: views per second of the second application, and of the site")
+	flags.BoolVar(&o.pressure.separate, "separate", false,
+		"with -pressure: give the bystanders their own servers, to measure the machine's part of their latency")
 	var names []string
 	for _, c := range pressureCases() {
 		names = append(names, c.name)
@@ -155,6 +157,9 @@ func (o *options) parsePressureFlags(names string) error {
 	otherMode := o.pageViews || o.sizing || o.logouts
 	if o.underPressure && (otherMode || o.store != "raft") {
 		return errors.New("-pressure excludes -page-views, -sizing, -logouts and -store")
+	}
+	if o.pressure.separate && !o.underPressure {
+		return errors.New("-separate requires -pressure")
 	}
 	if o.pressure.bystanderRate < 1 {
 		return errors.New("-bystander-rate must be positive")

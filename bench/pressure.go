@@ -28,6 +28,9 @@ type pressureOptions struct {
 	cases         []pressureCase
 	period        time.Duration
 	bystanderRate int // see bystanderConfig.Rate
+	// separate gives the bystanders servers of their own. They then share only the machine with the caller, so their
+	// latency is what perfect isolation would achieve on it.
+	separate bool
 }
 
 // pressureRow is the result of one case on one target. Rates are per second.
@@ -103,7 +106,17 @@ func (t *testbed) withMemory(mib int) *testbed {
 	return &limited
 }
 
-// withBystanders starts a target with the sessions of the bystanders, calls f, and removes the target.
+// subdirectory returns a testbed with the same programs, whose targets can run beside those of the same name.
+func (t *testbed) subdirectory(name string) (*testbed, error) {
+	nested := *t
+	nested.dir = filepath.Join(t.dir, name)
+	if err := os.Mkdir(nested.dir, 0o700); err != nil {
+		return nil, err
+	}
+	return &nested, os.Symlink(filepath.Join(t.dir, "bin"), filepath.Join(nested.dir, "bin"))
+}
+
+// withBystanders starts the caller's target and the bystanders, calls f, and removes both.
 func (o pressureOptions) withBystanders(
 	ctx context.Context, l *testbed, name string, f func(*target, *bystanderProcess) error,
 ) error {
@@ -113,7 +126,18 @@ func (o pressureOptions) withBystanders(
 	}
 	defer os.RemoveAll(filepath.Join(l.dir, name))
 	defer p.stop()
-	b, err := startBystanders(ctx, l, p, o.bystanderRate)
+	ofBystanders := p
+	if o.separate {
+		if l, err = l.subdirectory("separate"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(l.dir)
+		if ofBystanders, err = l.start(ctx, name); err != nil {
+			return err
+		}
+		defer ofBystanders.stop()
+	}
+	b, err := startBystanders(ctx, l, ofBystanders, o.bystanderRate)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +49,7 @@ func pressureCases() []pressureCase {
 		{name: "nested-values", connections: 12, prepare: nestedValues},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
+		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
 		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
@@ -57,6 +57,7 @@ func pressureCases() []pressureCase {
 		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
 		{name: "unknown-keys", connections: 300, noControl: true, prepare: unknownKeys},
 		{name: "abandoned-requests", connections: 1000, noControl: true, prepare: abandonedRequests},
+		{name: "abandoned-writes", connections: 1000, noControl: true, prepare: abandonedWrites},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
 	}
@@ -217,6 +218,23 @@ func idleConnections(_ context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller { return redisCaller(p, nth, 1, func(int) []byte { return nil }) }, nil
 }
 
+// abandonedCommands sends AUTH and a few commands on each new connection, and waits for no reply.
+func abandonedCommands(_ context.Context, p *target) (callerFactory, error) {
+	commands := slices.Concat(encodeCommand("GET", "cached"), encodeCommand("INCR", "counter"))
+	return func(nth int) *caller {
+		c := pipelines(p, commands)(nth)
+		request := slices.Concat(c.handshake, commands)
+		c.handshake, c.request = nil, func(int) []byte { return request }
+		c.source, c.read = loopbackSubnet(nth), c.abandon
+		return c
+	}, nil
+}
+
+// loopbackSubnet returns an address in the nth /24 of 127.0.0.0/8, beyond that of the servers.
+func loopbackSubnet(nth int) net.Addr {
+	return &net.TCPAddr{IP: net.IPv4(127, byte(1+nth>>8), byte(nth), 1)}
+}
+
 // slowFollower sends expensive writes through the leader, while one follower runs for only a fifth of the time. A
 // quarter of the callers keep that follower busy with a command that needs no data.
 func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
@@ -261,7 +279,7 @@ func allSlots(ctx context.Context, p *target) (callerFactory, error) {
 func httpCaller(p *target, nth int, request func(host string, n int) []byte) *caller {
 	host := p.apis[nth%len(p.apis)]
 	return &caller{
-		address: host, source: &net.TCPAddr{IP: net.IPv4(127, 1, byte(nth%100), 1)},
+		address: host, source: loopbackSubnet(nth % 100),
 		request: func(n int) []byte { return request(host, n) }, read: httpResponse,
 	}
 }
@@ -325,12 +343,25 @@ func unknownKeys(ctx context.Context, p *target) (callerFactory, error) {
 func abandonedRequests(_ context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller {
 		c := httpCaller(p, nth, func(host string, _ int) []byte { return encodeRequest("GET", host, "/v1/sessions", "", "") })
-		c.read = func(*bufio.Reader) (outcome, error) {
-			_ = c.conn.(*net.TCPConn).SetLinger(0) // TIME_WAIT would use up the caller's ports
-			return rejected, net.ErrClosed
-		}
+		c.read = c.abandon
 		return c
 	}, nil
+}
+
+// abandonedWrites is abandonedRequests for one user, who changes the own password from a subnet per connection.
+func abandonedWrites(ctx context.Context, p *target) (callerFactory, error) {
+	if err := p.addUser(ctx, "greedy", bystanderPassword); err != nil {
+		return nil, err
+	}
+	key, err := p.stores[0].Create(ctx, "greedy", "")
+	body := `{"password":"another long password","current_password":"not the password"}`
+	return func(nth int) *caller {
+		c := httpCaller(p, nth, func(host string, _ int) []byte {
+			return encodeRequest("PATCH", host, "/v1/users/greedy", key.Reveal(), body)
+		})
+		c.source, c.read = loopbackSubnet(nth), c.abandon
+		return c
+	}, err
 }
 
 // unfinishedBodies starts logins and withholds their last byte.
