@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 )
 
@@ -46,17 +47,25 @@ func letterOf(r rune) rune {
 	return r
 }
 
-// isBuiltIn reports whether a password is a common one or a context word, or has the stem of one.
-func isBuiltIn(password string) bool {
-	lower, word := strings.ToLower(password), stem(password)
+// builtInSets holds the common passwords and the context words.
+type builtInSets struct{ entries, stems map[string]bool }
+
+// builtIn is indexed on first use. Any user can cause checks, so they must not scan the lists.
+var builtIn = sync.OnceValue(func() builtInSets {
+	sets := builtInSets{entries: map[string]bool{}, stems: map[string]bool{}}
 	for _, list := range []string{commonPasswords, contextWords} {
 		for entry := range strings.FieldsSeq(list) {
-			if entry == lower || (word != "" && stem(entry) == word) {
-				return true
-			}
+			sets.entries[entry] = true
+			sets.stems[stem(entry)] = true
 		}
 	}
-	return false
+	return sets
+})
+
+// isBuiltIn reports whether a password is a common one or a context word, or has the stem of one.
+func isBuiltIn(password string) bool {
+	sets, word := builtIn(), stem(password)
+	return sets.entries[strings.ToLower(password)] || (word != "" && sets.stems[word])
 }
 
 // isPattern reports whether a password repeats a few characters, or runs through the alphabet or the digits.
