@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
@@ -31,7 +30,7 @@ const (
 
 // abandonedRequests decides which subnets of a port are penalized. It is safe for concurrent use.
 type abandonedRequests struct {
-	authenticated *fairqueue.AuthenticatedSubnets
+	clientOf func(subnet netip.Addr) string
 
 	mu           sync.Mutex
 	newer, older abandonedInWindow
@@ -42,14 +41,6 @@ type abandonedRequests struct {
 type abandonedInWindow struct {
 	subnets counts[netip.Addr]
 	clients counts[string]
-}
-
-// clientOf names the flow of a subnet's turns: its principal, or else its allocation.
-func (a *abandonedRequests) clientOf(subnet netip.Addr) string {
-	if path, isAuthenticated := a.authenticated.Path(subnet); isAuthenticated {
-		return path[0]
-	}
-	return clientnet.Allocation(subnet).String()
 }
 
 func (a *abandonedRequests) rotateLocked() {

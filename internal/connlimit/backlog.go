@@ -3,20 +3,30 @@ package connlimit
 import (
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-// admissionCost is the cost of every connection in a Backlog. All count alike, so the value is arbitrary.
-const admissionCost = time.Millisecond
+const (
+	// connectionCost is the processor time of a connection with AUTH, two commands and its end. The case
+	// abandoned-commands of the pressure benchmark measures it.
+	connectionCost = 250 * time.Microsecond
+	// overloadWait is the wait after which a connection is not served if its client has left. Other queues reject their
+	// requests after about as long. Without this limit, a client whose timeout is shorter than the backlog would never be
+	// served again.
+	overloadWait = time.Second
+)
 
-// Backlog holds accepted connections while Limiter.Add waits for Limits.MinAge, and adds them in turn by subnet and
-// address. In the kernel's listen backlog, a new client would wait behind a whole flood. Its methods are safe for
-// concurrent use.
+// Backlog holds accepted connections until the port has room and the node has time for them. It adds them in turn by
+// client, subnet and address. In the kernel's listen backlog, a new client would wait behind a whole flood. Its methods
+// are safe for concurrent use.
+//
+// Connections start in time slices, because a client that does not wait for its replies is slowed down nowhere else.
+// Those of a trusted proxy are exempt: the Backlog cannot tell its clients apart, so it would delay them all.
 type Backlog struct {
 	limiter *Limiter
 	size    int
@@ -24,12 +34,17 @@ type Backlog struct {
 
 	mu      sync.Mutex
 	changed sync.Cond // signaled by Push and Close
-	waiting fairqueue.Queue[netip.Addr, net.Conn]
+	waiting fairqueue.Queue[string, acceptedConn]
 	closed  bool
 }
 
-// NewBacklog returns a Backlog for size connections, at least 1. Its goroutine calls serve with each connection that
-// the Limiter admits, so serve must not block. The caller must call Close.
+type acceptedConn struct {
+	net.Conn
+	at time.Time
+}
+
+// NewBacklog returns a Backlog for size connections beyond Limits.Total, at least 1. Its goroutine calls serve with
+// each connection that the Limiter admits, so serve must not block. The caller must call Close.
 func (lim *Limiter) NewBacklog(size int, serve func(*Conn)) *Backlog {
 	b := &Backlog{limiter: lim, size: size, done: make(chan struct{})}
 	b.changed.L = &b.mu
@@ -37,35 +52,35 @@ func (lim *Limiter) NewBacklog(size int, serve func(*Conn)) *Backlog {
 	return b
 }
 
-// Push takes ownership of raw, and does not block. If the Backlog is full, Push closes a connection from the subnet and
-// address that have the most.
+// Push takes ownership of raw, and does not block. If the Backlog is full, Push closes a connection from the client,
+// subnet and address that have the most.
 func (b *Backlog) Push(raw net.Conn) {
-	address := addressOf(raw.RemoteAddr())
-	path := []netip.Addr{clientnet.Subnet(address), clientnet.Network(address)}
+	lim, address := b.limiter, addressOf(raw.RemoteAddr())
+	key := lim.subnetKeyOf(raw.RemoteAddr())
+	path := []string{lim.clientOf(key), key.flow(), clientnet.Network(address).String()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.waiting.Len() >= b.size {
-		b.rejectLocked(b.waiting.Victim(path, admissionCost, rand.IntN))
+	if free := lim.limits.Total - int(lim.open.Load()); b.waiting.Len() >= b.size+free {
+		b.rejectWaitingLocked(b.waiting.Victim(path, connectionCost, rand.IntN))
 	}
-	item := b.waiting.Push(path, admissionCost, raw)
+	item := b.waiting.Push(path, connectionCost, acceptedConn{Conn: raw, at: time.Now()})
 	if b.closed {
-		b.rejectLocked(item)
+		b.rejectWaitingLocked(item)
 	}
 	b.changed.Broadcast()
 }
 
-func (b *Backlog) rejectLocked(item *fairqueue.Item[netip.Addr, net.Conn]) {
+func (b *Backlog) rejectWaitingLocked(item *fairqueue.Item[string, acceptedConn]) {
 	b.waiting.Remove(item)
-	b.limiter.rejected.Add(1)
-	_ = item.Value.Close()
+	b.limiter.reject(item.Value.Conn)
 }
 
-// Close closes the waiting connections. It returns after the last call of serve, within Limits.MinAge.
+// Close closes the waiting connections. It returns after the last call of serve, within Limits.MinAge and a rest.
 func (b *Backlog) Close() {
 	b.mu.Lock()
 	b.closed = true
 	for b.waiting.Len() > 0 {
-		b.rejectLocked(b.waiting.Next())
+		b.rejectWaitingLocked(b.waiting.Next())
 	}
 	b.changed.Broadcast()
 	b.mu.Unlock()
@@ -74,24 +89,38 @@ func (b *Backlog) Close() {
 
 func (b *Backlog) run(serve func(*Conn)) {
 	defer close(b.done)
-	for raw := b.next(); raw != nil; raw = b.next() {
-		if conn := b.limiter.Add(raw); conn != nil {
-			serve(conn)
+	pause := b.limiter.limits.Yield
+	if pause == nil {
+		pause = fairqueue.Pause
+	}
+	checkpoint := fairqueue.NewCostCheckpoint(pause)
+	for accepted, ok := b.next(); ok; accepted, ok = b.next() {
+		if time.Since(accepted.at) > overloadWait && socket.HasPeerClosed(accepted.Conn) {
+			b.limiter.reject(accepted.Conn)
+			continue
+		}
+		conn := b.limiter.Add(accepted.Conn)
+		if conn == nil {
+			continue
+		}
+		serve(conn)
+		if !conn.isProxy() {
+			checkpoint(connectionCost)
 		}
 	}
 }
 
-// next waits for a connection. It returns nil after Close.
-func (b *Backlog) next() net.Conn {
+// next waits for a connection. It returns false after Close.
+func (b *Backlog) next() (acceptedConn, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for b.waiting.Len() == 0 {
 		if b.closed {
-			return nil
+			return acceptedConn{}, false
 		}
 		b.changed.Wait()
 	}
 	item := b.waiting.Next()
 	b.waiting.Serve(item)
-	return item.Value
+	return item.Value, true
 }

@@ -97,14 +97,15 @@ func New(limits Limits) *Limiter {
 	if limits.Authenticated == nil {
 		limits.Authenticated = fairqueue.NewAuthenticatedSubnets()
 	}
-	return &Limiter{
+	lim := &Limiter{
 		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
 		longTurns:    newTurnPools(fairqueue.TurnsConfig{PerSlice: longTurnsPerSlice}),
 		shortTurns:   newTurnPools(fairqueue.TurnsConfig{PerSlice: shortTurnsPerSlice, MaxCost: shortCost}),
 		penaltyTurns: newTurnPools(fairqueue.TurnsConfig{PerSlice: penaltyTurnsPerSlice}),
-		abandoned:    abandonedRequests{authenticated: limits.Authenticated},
 		signingSlots: newSigningSlots(), forwardedSlots: newForwardedSlots(), forwarded: newForwardedRequests(),
 	}
+	lim.abandoned.clientOf = func(subnet netip.Addr) string { return lim.clientOf(subnetKey{subnet: subnet}) }
+	return lim
 }
 
 // Stats holds the current number of open connections, and counters since New.
@@ -201,11 +202,16 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	}
 	lim.evict(victim)
 	if !ok {
-		lim.rejected.Add(1)
-		_ = raw.Close()
+		lim.reject(raw)
 		return nil
 	}
 	return c
+}
+
+// reject closes a connection that has not been admitted.
+func (lim *Limiter) reject(raw net.Conn) {
+	lim.rejected.Add(1)
+	_ = raw.Close()
 }
 
 // evict closes a connection that has been removed to make room. It does nothing for nil.

@@ -71,6 +71,17 @@ func (k subnetKey) flow() string {
 	return k.subnet.String()
 }
 
+// clientOf names the client that a subnet belongs to: the trusted proxies, its principal, or else its allocation.
+func (lim *Limiter) clientOf(k subnetKey) string {
+	if k.trusted {
+		return k.flow()
+	}
+	if path, isAuthenticated := lim.limits.Authenticated.Path(k.subnet); isAuthenticated {
+		return path[0]
+	}
+	return clientnet.Allocation(k.subnet).String()
+}
+
 // awaitTurnForInput waits for the turn that an idle connection needs after it has read n bytes, if any. They follow
 // the earlier bytes of the same request.
 func (c *Conn) awaitTurnForInput(earlier int64, n int) error {

@@ -74,3 +74,14 @@ func NewCheckpoint(pause func()) (checkpoint func()) {
 		began = time.Now()
 	}
 }
+
+// NewCostCheckpoint is NewCheckpoint for a goroutine that starts work in other goroutines, and knows its cost.
+func NewCostCheckpoint(pause func()) (checkpoint func(cost time.Duration)) {
+	var slice timeSlice
+	return func(cost time.Duration) {
+		slice.use(cost)
+		if slice.isUsedUp() {
+			slice.renew(pause)
+		}
+	}
+}
