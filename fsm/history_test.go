@@ -286,6 +286,9 @@ func (h *history) takeAttempt() *fsmpb.TakeAttempt {
 	if h.chance(2) {
 		c.UserHash = 1 << 16
 	}
+	if h.chance(25) {
+		c.ServiceHash = uint32(1 + h.IntN(2))
+	}
 	return c
 }
 

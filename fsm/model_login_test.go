@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -38,6 +39,12 @@ func countersOf(address []byte, user uint32) (c modelCounters, ok bool) {
 	}
 	by := "/" + string(rune(user))
 	return modelCounters{network + by, network, subnet + by, subnet}, goodAddress(address) && user < 1<<16
+}
+
+// via returns the counters of the attempts that a service relays.
+func (c modelCounters) via(service uint32) modelCounters {
+	prefix := fmt.Sprint(service, " ")
+	return modelCounters{prefix + c.user, prefix + c.address, prefix + c.subnetUser, prefix + c.subnet}
 }
 
 // modelSubnetShare returns what an attempt with this share adds to its subnet's counters.
@@ -77,6 +84,7 @@ func (m *model) wait(name string, share, window int64) int64 {
 func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 	k, ok := countersOf(c.Address, c.UserHash)
 	known := m.networks[k.user] > m.clock
+	k = k.via(c.ServiceHash)
 	userShare, userWindow, ok1 := share(c.PerUser)
 	addressShare, addressWindow, ok2 := share(c.PerAddress)
 	if !ok || !ok1 || !ok2 {
@@ -101,7 +109,7 @@ func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 		return
 	}
 	r.Payload = &fsmpb.Result_Attempt{Attempt: &fsmpb.Attempt{
-		Address: c.Address, UserHash: c.UserHash,
+		Address: c.Address, UserHash: c.UserHash, ServiceHash: c.ServiceHash,
 		UserRun: m.countAttempt(
 			k.user,
 			userShare,
@@ -144,6 +152,7 @@ func (m *model) validAttempt(a *fsmpb.Attempt) bool {
 
 func (m *model) giveBack(a *fsmpb.Attempt) {
 	k, _ := countersOf(a.GetAddress(), a.GetUserHash())
+	k = k.via(a.GetServiceHash())
 	m.drain(k.user, a.GetUserRun(), a.GetUserShareMs())
 	m.drain(k.address, a.GetAddressRun(), a.GetAddressShareMs())
 	m.drain(k.subnetUser, a.GetSubnetUserRun(), modelSubnetShare(a.GetUserShareMs()))

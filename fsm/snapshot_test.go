@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -76,13 +74,7 @@ func readSomething(m *fsm.Machine, h *history) {
 	m.NextDeadlineMS()
 	m.Stats()
 	m.HasAdmin()
-	m.LoginThrottleDelay(
-		netip.AddrFrom4([4]byte{10, 0, 0, 1}),
-		1,
-		fsm.AttemptLimit{Attempts: 3, Window: time.Second},
-		fsm.AttemptLimit{},
-		0,
-	)
+	m.CheckLoginThrottle(try("10.0.0.1", 1).GetTakeAttempt(), 0)
 }
 
 // sample returns a snapshot of a random history, plus one record of each kind.

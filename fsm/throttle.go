@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"net/netip"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -13,26 +12,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// AttemptLimit is the burst size of a login throttle counter. The zero value means no limit.
-type AttemptLimit = throttle.Limit
-
-// LoginThrottleDelay returns how long an attempt must wait at the given replicated time, according to this node; 0 = it
-// is allowed. field is "user" or "address". An invalid address means unknown. It does not count the attempt.
-func (m *Machine) LoginThrottleDelay(
-	address netip.Addr, userHash uint16, perUser, perAddress AttemptLimit, clockMS int64,
-) (wait time.Duration, field string) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return stateOf(m).throttle.Delay(address, userHash, perUser, perAddress, clockMS)
-}
-
-// AccountThrottleDelay is LoginThrottleDelay for the limit per account.
-func (m *Machine) AccountThrottleDelay(
-	address netip.Addr, userHash uint16, perAccount AttemptLimit, clockMS int64,
-) time.Duration {
-	return withReadLock(m, func(s *state) time.Duration {
-		return s.throttle.AccountDelay(address, userHash, perAccount, clockMS)
-	})
+// CheckLoginThrottle returns the error with which this node's state would reject c at the given replicated time, or
+// nil. It does not count the attempt.
+func (m *Machine) CheckLoginThrottle(c *fsmpb.TakeAttempt, clockMS int64) *session.Error {
+	return withReadLock(m, func(s *state) *session.Error { return s.throttle.Check(c, clockMS) })
 }
 
 // HasRecentLoginFrom reports whether any user has recently logged in with a password from the network of address.

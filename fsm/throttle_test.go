@@ -129,11 +129,10 @@ func TestThrottle_SubnetLimit(t *testing.T) {
 			rejected(try(addresses(40), 8), "", 1000/3)
 			l.must(try("198.51.100.1", 7)) // another subnet
 			l.must(try("2001:db8:1::1", 7))
-			if wait, field := l.m.LoginThrottleDelay(netip.MustParseAddr(addresses(41)), 9, fsm.AttemptLimit{Attempts: 3,
-				Window: 6 * time.Second},
-				fsm.AttemptLimit{Attempts: 10, Window: 10 * time.Second}, 0); wait < time.Millisecond || wait > time.Second/3 ||
-				field != "address" {
-				t.Errorf("foresees %v by %s", wait, field)
+			foreseen := l.m.CheckLoginThrottle(try(addresses(41), 9).GetTakeAttempt(), 0)
+			if foreseen == nil || foreseen.RetryAfter < time.Millisecond || foreseen.RetryAfter > time.Second/3 ||
+				foreseen.Field != "" {
+				t.Errorf("foresees %+v, want the address throttled for at most a third of a second", foreseen)
 			}
 		})
 	}
@@ -237,17 +236,13 @@ func TestThrottle_BoundsCounters(t *testing.T) {
 func TestAttemptWait_PredictsThrottle(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	address := netip.MustParseAddr("192.0.2.1")
-	perUser, perAddress := fsm.AttemptLimit{
-		Attempts: 3,
-		Window:   6 * time.Second,
-	}, fsm.AttemptLimit{
-		Attempts: 10,
-		Window:   10 * time.Second,
-	}
 	foresee := func(clock, want int64) {
 		t.Helper()
-		if wait, _ := l.m.LoginThrottleDelay(address, 7, perUser, perAddress, clock); wait.Milliseconds() != want {
+		var wait time.Duration
+		if err := l.m.CheckLoginThrottle(try("192.0.2.1", 7).GetTakeAttempt(), clock); err != nil {
+			wait = err.RetryAfter
+		}
+		if wait.Milliseconds() != want {
 			t.Fatalf("foresees %v, want %d ms", wait, want)
 		}
 	}
@@ -258,8 +253,10 @@ func TestAttemptWait_PredictsThrottle(t *testing.T) {
 	foresee(0, 2000)
 	foresee(start+500, 1500)
 	foresee(start+2000, 0)
-	if wait, _ := l.m.LoginThrottleDelay(address, 7, fsm.AttemptLimit{}, fsm.AttemptLimit{}, 0); wait != 0 {
-		t.Fatalf("without limits: %v", wait)
+	unlimited := try("192.0.2.1", 7).GetTakeAttempt()
+	unlimited.PerUser, unlimited.PerAddress = nil, nil
+	if err := l.m.CheckLoginThrottle(unlimited, 0); err != nil {
+		t.Fatalf("without limits: %v", err)
 	}
 }
 
@@ -289,6 +286,45 @@ func TestThrottle_ValidatesAttempts(t *testing.T) {
 	l.must(takeAttempt(limit(contract.MaxAttempts, contract.MaxAttemptWindow.Milliseconds())))
 	l.clock += 1000
 	l.must(takeAttempt(limit(10, 10)))
+}
+
+func relayed(service uint32, c *fsmpb.Command) *fsmpb.Command {
+	c.GetTakeAttempt().ServiceHash = service
+	return c
+}
+
+// Otherwise each further service would allow as many guesses again from all new networks.
+func TestThrottle_ServicesShareAccountAndKnownNetworks(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	tryVia := func(service uint32, address string) *fsmpb.Command {
+		c := relayed(service, try(address, 7))
+		c.GetTakeAttempt().PerAccount = &fsmpb.AttemptLimit{Attempts: 2, WindowMs: 2000}
+		return c
+	}
+	correct := &fsmpb.RefundAttempt{Attempt: l.must(tryVia(1, "192.0.2.1")).GetAttempt(), Correct: true}
+	l.must(&fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: correct}})
+	l.must(tryVia(1, "198.51.100.1"))
+	l.must(tryVia(2, "198.51.100.1"))
+	for service := range uint32(4) {
+		l.wantThrottled(tryVia(service, "203.0.113.1"), "user", 1000)
+		l.must(tryVia(service, "192.0.2.1"))
+	}
+}
+
+func TestThrottle_UnlockCoversServices(t *testing.T) {
+	t.Parallel()
+	address := netip.MustParseAddr("192.0.2.1").As16()
+	for _, reset := range []*fsmpb.ResetAttempts{{User: "ann", UserHash: 7}, {Address: address[:]}} {
+		l := newLog(t, fsm.Options{})
+		for range 3 {
+			l.must(relayed(1, try("192.0.2.1", 7)))
+		}
+		l.wantThrottled(relayed(1, try("192.0.2.1", 7)), "user", 2000)
+		reset.Caller = system()
+		l.must(&fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: reset}})
+		l.must(relayed(1, try("192.0.2.1", 7)))
+	}
 }
 
 func TestThrottle_Unlock(t *testing.T) {

@@ -194,6 +194,44 @@ func TestThrottle_SeesRefundsOfOtherNodes(t *testing.T) {
 	}
 }
 
+// A service can name any address, such as that of the admins.
+func TestThrottle_ServiceThrottlesOnlyItsOwnLogins(t *testing.T) {
+	t.Parallel()
+	const office, right = "192.0.2.1", "correct-password"
+	c := startCluster(t, 1, perUser(2))
+	c.addUser("ada", right)
+	other := session.NewUser{Name: "other", Password: right, Roles: []session.Role{session.RoleService}}
+	if _, err := c.nodes[0].CreateUser(t.Context(), operator, other); err != nil {
+		t.Fatal(err)
+	}
+	app, otherApp, address := c.service(0), c.login(0, "other", right), netip.MustParseAddr(office)
+	relay := func(service contract.Call, user, password string, want session.Code) session.Key {
+		t.Helper()
+		issued, err := c.nodes[0].Login(t.Context(), service,
+			session.Login{User: user, Password: password, ClientAddress: address})
+		if session.CodeOf(err) != want {
+			t.Fatalf("relayed login of %s: got %v, want %q", user, err, want)
+		}
+		return issued.Key
+	}
+	reauthentication := app
+	reauthentication.Subject = &session.PresentedKey{Key: relay(app, "ada", right, ""), Address: address}
+	for range 2 {
+		_, err := c.nodes[0].Reauthenticate(t.Context(), reauthentication, session.ReauthCredentials{Password: "wrong"})
+		if session.CodeOf(err) != session.CodeUnauthenticated {
+			t.Fatalf("relayed reauthentication: got %v, want %q", err, session.CodeUnauthenticated)
+		}
+		relay(app, "admin", "wrong", session.CodeUnauthenticated)
+		relay(app, "nobody", "wrong", session.CodeUnauthenticated)
+	}
+	relay(app, "ada", right, session.CodeThrottled)
+	relay(app, "anybody", right, session.CodeThrottled)
+
+	c.wantTry(0, "admin", adminPassword, office, "")
+	c.wantTry(0, "ada", right, office, "")
+	relay(otherApp, "ada", right, "")
+}
+
 // If a service supplies no client address, attempts count against the service's address, even if it supplies other
 // client data.
 func TestThrottle_FallsBackToServiceAddress(t *testing.T) {

@@ -6023,7 +6023,10 @@ type TakeAttempt struct {
 	PerUser    *AttemptLimit `protobuf:"bytes,3,opt,name=per_user,json=perUser,proto3" json:"per_user,omitempty"`          // for this user at this address; absent = no limit
 	PerAddress *AttemptLimit `protobuf:"bytes,4,opt,name=per_address,json=perAddress,proto3" json:"per_address,omitempty"` // absent = no limit
 	// For this user at all networks on which the user is not known; absent = no limit. An unknown address is not counted.
-	PerAccount    *AttemptLimit `protobuf:"bytes,5,opt,name=per_account,json=perAccount,proto3" json:"per_account,omitempty"`
+	PerAccount *AttemptLimit `protobuf:"bytes,5,opt,name=per_account,json=perAccount,proto3" json:"per_account,omitempty"`
+	// A hash of the service that relays the attempt; 0 = none. A service can name any address, so it has its own
+	// counters of networks and subnets. The counter of the account and the known networks are shared.
+	ServiceHash   uint32 `protobuf:"varint,6,opt,name=service_hash,json=serviceHash,proto3" json:"service_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6093,6 +6096,13 @@ func (x *TakeAttempt) GetPerAccount() *AttemptLimit {
 	return nil
 }
 
+func (x *TakeAttempt) GetServiceHash() uint32 {
+	if x != nil {
+		return x.ServiceHash
+	}
+	return 0
+}
+
 // Attempt is the result of TakeAttempt: what it added to which counters. A run identifies the period since a counter
 // was last empty; 0 = not counted.
 type Attempt struct {
@@ -6107,6 +6117,7 @@ type Attempt struct {
 	SubnetRun      uint64                 `protobuf:"varint,8,opt,name=subnet_run,json=subnetRun,proto3" json:"subnet_run,omitempty"`
 	AccountRun     uint64                 `protobuf:"varint,9,opt,name=account_run,json=accountRun,proto3" json:"account_run,omitempty"`
 	AccountShareMs int64                  `protobuf:"varint,10,opt,name=account_share_ms,json=accountShareMs,proto3" json:"account_share_ms,omitempty"`
+	ServiceHash    uint32                 `protobuf:"varint,11,opt,name=service_hash,json=serviceHash,proto3" json:"service_hash,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -6207,6 +6218,13 @@ func (x *Attempt) GetAccountRun() uint64 {
 func (x *Attempt) GetAccountShareMs() int64 {
 	if x != nil {
 		return x.AccountShareMs
+	}
+	return 0
+}
+
+func (x *Attempt) GetServiceHash() uint32 {
+	if x != nil {
+		return x.ServiceHash
 	}
 	return 0
 }
@@ -11392,7 +11410,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\x11_expected_version\"G\n" +
 	"\fAttemptLimit\x12\x1a\n" +
 	"\battempts\x18\x01 \x01(\rR\battempts\x12\x1b\n" +
-	"\twindow_ms\x18\x02 \x01(\x03R\bwindowMs\"\x84\x02\n" +
+	"\twindow_ms\x18\x02 \x01(\x03R\bwindowMs\"\xa7\x02\n" +
 	"\vTakeAttempt\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x1b\n" +
 	"\tuser_hash\x18\x02 \x01(\rR\buserHash\x12:\n" +
@@ -11400,7 +11418,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\vper_address\x18\x04 \x01(\v2\x1f.hydrastore.fsm.v1.AttemptLimitR\n" +
 	"perAddress\x12@\n" +
 	"\vper_account\x18\x05 \x01(\v2\x1f.hydrastore.fsm.v1.AttemptLimitR\n" +
-	"perAccount\"\xdc\x02\n" +
+	"perAccount\x12!\n" +
+	"\fservice_hash\x18\x06 \x01(\rR\vserviceHash\"\xff\x02\n" +
 	"\aAttempt\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x1b\n" +
 	"\tuser_hash\x18\x02 \x01(\rR\buserHash\x12\x19\n" +
@@ -11415,7 +11434,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\vaccount_run\x18\t \x01(\x04R\n" +
 	"accountRun\x12(\n" +
 	"\x10account_share_ms\x18\n" +
-	" \x01(\x03R\x0eaccountShareMs\"_\n" +
+	" \x01(\x03R\x0eaccountShareMs\x12!\n" +
+	"\fservice_hash\x18\v \x01(\rR\vserviceHash\"_\n" +
 	"\rRefundAttempt\x124\n" +
 	"\aattempt\x18\x01 \x01(\v2\x1a.hydrastore.fsm.v1.AttemptR\aattempt\x12\x18\n" +
 	"\acorrect\x18\x02 \x01(\bR\acorrect\"\x8d\x01\n" +

@@ -5286,6 +5286,11 @@ func (m *TakeAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ServiceHash != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ServiceHash))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.PerAccount != nil {
 		size, err := m.PerAccount.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -5360,6 +5365,11 @@ func (m *Attempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ServiceHash != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ServiceHash))
+		i--
+		dAtA[i] = 0x58
 	}
 	if m.AccountShareMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AccountShareMs))
@@ -12114,6 +12124,9 @@ func (m *TakeAttempt) SizeVT() (n int) {
 		l = m.PerAccount.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.ServiceHash != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ServiceHash))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -12154,6 +12167,9 @@ func (m *Attempt) SizeVT() (n int) {
 	}
 	if m.AccountShareMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.AccountShareMs))
+	}
+	if m.ServiceHash != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ServiceHash))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -27259,6 +27275,25 @@ func (m *TakeAttempt) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ServiceHash", wireType)
+			}
+			m.ServiceHash = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ServiceHash |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -27511,6 +27546,25 @@ func (m *Attempt) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.AccountShareMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ServiceHash", wireType)
+			}
+			m.ServiceHash = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ServiceHash |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

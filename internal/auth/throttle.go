@@ -67,15 +67,6 @@ func (t LoginThrottle) Validate() error {
 	return within("throttle.per_address", t.PerAddress)
 }
 
-// ThrottledError returns the error for a throttled attempt. byUser is true if the per-user limit was reached, and false
-// for the per-address limit.
-func (t LoginThrottle) ThrottledError(byUser bool, wait time.Duration) *session.Error {
-	if byUser {
-		return contract.ErrThrottled("user", t.PerUser, t.Window, wait)
-	}
-	return contract.ErrThrottled("address", t.PerAddress, t.Window, wait)
-}
-
 // checksPerHash is how many password checks may run per concurrent hash computation. Running more checks than hashes
 // lets the next attempts be written to the log while the CPUs hash the current ones.
 const checksPerHash = 4

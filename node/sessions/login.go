@@ -146,10 +146,13 @@ func (s *LoginService) authenticateLogin(
 		}
 		return proof, err
 	}
+	var service string
 	if c.Subject != nil || l.ClientAddress.IsValid() || l.UserAgent != "" {
-		if err := s.authorizeActingForClient(ctx, c); err != nil {
+		p, err := s.authorizeActingForClient(ctx, c)
+		if err != nil {
 			return loginProof{}, err
 		}
+		service = p.Session().User
 	} else {
 		l.ClientAddress, create.UserAgent = c.Address, contract.TruncateUserAgent(c.UserAgent)
 	}
@@ -158,24 +161,28 @@ func (s *LoginService) authenticateLogin(
 		create.SecondFactor = l.Provider.SecondFactor
 		return loginProof{}, nil
 	}
-	return s.verifyPassword(ctx, c, *l, create)
+	check := authn.PasswordCheck{
+		User: l.User, Password: l.Password, Digest: l.Digest, Address: authn.ThrottledAddress(c, l.ClientAddress),
+		Service: service, Proof: l.SecondFactor, Policy: l.Policy, Audience: c.Audience,
+	}
+	return s.verifyPassword(ctx, check, create)
 }
 
 // authorizeActingForClient checks that the caller may supply the client's key, address or user agent. Only services and
 // admins may.
-func (s *LoginService) authorizeActingForClient(ctx context.Context, c contract.Call) error {
+func (s *LoginService) authorizeActingForClient(ctx context.Context, c contract.Call) (*access.Principal, error) {
 	forbidden := errClientInfoOverrideForbidden()
 	if c.Subject != nil {
 		forbidden = access.ErrOtherKeyForbidden()
 	}
 	if c.Key.IsZero() && !c.Operator {
-		return forbidden
+		return nil, forbidden
 	}
-	_, err := s.authorizer.Authorize(ctx, c, contract.ScopeActForUsers)
+	p, err := s.authorizer.Authorize(ctx, c, contract.ScopeActForUsers)
 	if session.CodeOf(err) == session.CodeForbidden {
-		return forbidden
+		return nil, forbidden
 	}
-	return err
+	return p, err
 }
 
 // replacedKeyHash returns the key hash of the session that a login replaces, or nil. The state machine validates it. A

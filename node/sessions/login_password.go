@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -13,19 +12,13 @@ import (
 // verifyPassword checks the user's password and records in create the user version that it was checked against, which
 // the state machine checks again.
 func (s *LoginService) verifyPassword(
-	ctx context.Context, c contract.Call, l session.Login, create *fsmpb.CreateSession,
+	ctx context.Context, check authn.PasswordCheck, create *fsmpb.CreateSession,
 ) (loginProof, error) {
-	checked, err := s.passwords.Check(
-		ctx,
-		authn.PasswordCheck{
-			User: l.User, Password: l.Password, Digest: l.Digest, Address: authn.ThrottledAddress(c, l.ClientAddress),
-			Proof: l.SecondFactor, Policy: l.Policy, Audience: c.Audience,
-		},
-	)
+	checked, err := s.passwords.Check(ctx, check)
 	if err != nil {
 		return loginProof{}, err
 	}
-	if l.Permanent && checked.External && checked.RecheckIn == 0 {
+	if create.Permanent && checked.External && checked.RecheckIn == 0 {
 		s.throttle.Refund(ctx, checked.Attempt)
 		return loginProof{}, errPermanentWithoutRecheck()
 	}
@@ -36,7 +29,7 @@ func (s *LoginService) verifyPassword(
 			Claims: authn.GrantedClaims(checked.Result, s.core.NowMS())}
 		selectGrantedPolicy(checked.Policies, create)
 	}
-	return loginProof{subject: "user " + l.User, checked: checked}, nil
+	return loginProof{subject: "user " + check.User, checked: checked}, nil
 }
 
 // selectGrantedPolicy selects one of the policies that LDAP groups grant: the requested one, or else the first. If they

@@ -37,10 +37,14 @@ func (s *RotationService) Reauthenticate(
 		}
 		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
-	checked, err := s.passwords.Check(ctx, authn.PasswordCheck{
+	check := authn.PasswordCheck{
 		User: t.Session().User, Password: p.Password, Address: authn.ThrottledAddress(c, t.Presented().Address),
 		Proof: p.SecondFactor, Policy: t.Session().Policy, Audience: c.Audience, SessionID: t.Session().ID[:],
-	})
+	}
+	if t.ByService() {
+		check.Service = t.Caller().Session().User
+	}
+	checked, err := s.passwords.Check(ctx, check)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}

@@ -14,25 +14,13 @@ import (
 
 // takeAttempt counts an attempt against all counters that apply, or rejects it if one of them is exhausted.
 func (t *Table) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *session.Error {
-	perUser, userErr := parseLimit("per_user", c.PerUser)
-	perAddress, addressErr := parseLimit("per_address", c.PerAddress)
-	perAccount, accountErr := parseLimit("per_account", c.PerAccount)
-	if err := cmp.Or(checkClient(c.Address, c.UserHash), userErr, addressErr, accountErr); err != nil {
+	admitted, err := t.admit(c, t.env.ClockMS)
+	if err != nil {
 		return err
 	}
-	keys := newAttemptKeys(c.Address, c.UserHash)
-	if !keys.hasAddress {
-		perAddress = bucket{}
-	}
-	if delay, counter := t.delay(keys, perUser, perAddress, t.env.ClockMS); delay > 0 {
-		return errThrottled(c, counter, delay)
-	}
-	if delay := t.accountDelay(keys, perAccount, t.env.ClockMS); delay > 0 {
-		return contract.ErrAccountThrottled(delay)
-	}
-
+	keys, perUser, perAddress := admitted.keys, admitted.perUser, admitted.perAddress
 	a := &fsmpb.Attempt{
-		Address: bytes.Clone(c.Address), UserHash: c.UserHash,
+		Address: bytes.Clone(c.Address), UserHash: c.UserHash, ServiceHash: c.ServiceHash,
 		UserShareMs: perUser.shareMS, AddressShareMs: perAddress.shareMS,
 	}
 	a.UserRun = t.count(keys.user, perUser)
@@ -40,21 +28,12 @@ func (t *Table) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *session.Erro
 	if t.isNewNetwork(keys) {
 		a.SubnetUserRun = t.count(keys.subnetUser, perUser.forSubnet())
 		a.SubnetRun = t.count(keys.subnet, perAddress.forSubnet())
-		a.AccountRun = t.count(keys.account, perAccount)
-		a.AccountShareMs = perAccount.shareMS
+		a.AccountRun = t.count(keys.account, admitted.perAccount)
+		a.AccountShareMs = admitted.perAccount.shareMS
 	}
 	t.statistics.CountFailedLogin()
 	r.Payload = &fsmpb.Result_Attempt{Attempt: a}
 	return nil
-}
-
-func errThrottled(c *fsmpb.TakeAttempt, counter string, delay time.Duration) *session.Error {
-	limit := c.PerAddress
-	if counter == userCounter {
-		limit = c.PerUser
-	}
-	window := time.Duration(limit.GetWindowMs()) * time.Millisecond
-	return contract.ErrThrottled(counter, int(limit.GetAttempts()), window, delay)
 }
 
 // count adds an attempt to a counter, and returns the counter's run. Without a limit it does nothing and returns 0.
@@ -93,7 +72,7 @@ func (t *Table) CheckAttempt(a *fsmpb.Attempt) *session.Error {
 	}
 	hasAddress := len(a.Address) != 0
 	return check.Within("attempt", cmp.Or(
-		checkClient(a.Address, a.UserHash),
+		checkSource(a),
 		t.checkRun("user_run", a.UserRun, a.UserShareMs),
 		t.checkRun("address_run", a.AddressRun, a.AddressShareMs),
 		t.checkRun("account_run", a.AccountRun, a.AccountShareMs),
@@ -124,7 +103,7 @@ func (t *Table) Refund(a *fsmpb.Attempt) {
 		return
 	}
 	t.statistics.UncountFailedLogin()
-	keys := newAttemptKeys(a.Address, a.UserHash)
+	keys := newAttemptKeys(a)
 	t.uncount(keys.user, a.UserRun, a.UserShareMs)
 	t.uncount(keys.address, a.AddressRun, a.AddressShareMs)
 	t.uncount(keys.subnetUser, a.SubnetUserRun, subnetShareMS(a.UserShareMs))
@@ -166,7 +145,7 @@ func (t *Table) ResetUserRarely(userHash uint32) (uint64, *session.Error) {
 
 // ResetSharedCounters is ResetAddress without the counters of single users, so it allows no further guess at a user.
 func (t *Table) ResetSharedCounters(address []byte) uint64 {
-	keys := newAttemptKeys(address, 0)
+	keys := newAttemptKeys(&fsmpb.Attempt{Address: address})
 	return t.reset(func(k key) bool { return k == keys.address || k == keys.subnet })
 }
 
@@ -181,10 +160,11 @@ func (t *Table) ResetAddress(address []byte) uint64 {
 	})
 }
 
-// reset scans at most contract.MaxAttemptCounters, which takes a millisecond.
+// reset removes the matching counters of all services and of the direct clients. It scans at most
+// contract.MaxAttemptCounters, which takes a millisecond.
 func (t *Table) reset(match func(key) bool) (removed uint64) {
 	t.counters.DeleteFunc(func(counter *ttlmap.Entry[uint64]) bool {
-		if !match(decodeKey(counter.Key)) {
+		if !match(decodeKey(counter.Key).withoutService()) {
 			return false
 		}
 		if counter.ExpiryMS > t.env.ClockMS {

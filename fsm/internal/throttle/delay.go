@@ -1,8 +1,12 @@
 package throttle
 
 import (
-	"net/netip"
+	"cmp"
 	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // The names of the counters in errors.
@@ -11,44 +15,61 @@ const (
 	addressCounter = "address"
 )
 
-// Delay returns how long an attempt must wait at nowMS, or at the replicated clock if that is later; 0 = it is allowed.
-// counter is "user" or "address", whichever causes the longer wait. An invalid address means unknown. Delay does not
-// count the attempt.
-func (t *Table) Delay(
-	address netip.Addr, userHash uint16, perUser, perAddress Limit, nowMS int64,
-) (delay time.Duration, counter string) {
-	keys := newAttemptKeys(addressBytes(address), uint32(userHash))
-	return t.delay(keys, perUser.bucket(), perAddress.bucket(), max(nowMS, t.env.ClockMS))
+// attempt is a valid TakeAttempt.
+type attempt struct {
+	keys                            attemptKeys
+	perUser, perAddress, perAccount bucket
 }
 
-// AccountDelay is Delay for the limit per account, which applies only to a valid address from whose network the user
-// has not logged in within contract.KnownNetworkLifetime.
-func (t *Table) AccountDelay(address netip.Addr, userHash uint16, perAccount Limit, nowMS int64) time.Duration {
-	keys := newAttemptKeys(addressBytes(address), uint32(userHash))
-	return t.accountDelay(keys, perAccount.bucket(), max(nowMS, t.env.ClockMS))
-}
-
-func (t *Table) delay(keys attemptKeys, perUser, perAddress bucket, nowMS int64) (delay time.Duration, counter string) {
-	forUser := t.counterDelay(keys.user, perUser, nowMS)
+func parseAttempt(c *fsmpb.TakeAttempt) (attempt, *session.Error) {
+	perUser, userErr := parseLimit("per_user", c.PerUser)
+	perAddress, addressErr := parseLimit("per_address", c.PerAddress)
+	perAccount, accountErr := parseLimit("per_account", c.PerAccount)
+	if err := cmp.Or(checkSource(c), userErr, addressErr, accountErr); err != nil {
+		return attempt{}, err
+	}
+	keys := newAttemptKeys(c)
 	if !keys.hasAddress {
-		return forUser, userCounter
+		perAddress = bucket{}
 	}
-	forAddress := t.counterDelay(keys.address, perAddress, nowMS)
-	if t.isNewNetwork(keys) {
-		forUser = max(forUser, t.counterDelay(keys.subnetUser, perUser.forSubnet(), nowMS))
-		forAddress = max(forAddress, t.counterDelay(keys.subnet, perAddress.forSubnet(), nowMS))
-	}
-	if forAddress > forUser {
-		return forAddress, addressCounter
-	}
-	return forUser, userCounter
+	return attempt{keys: keys, perUser: perUser, perAddress: perAddress, perAccount: perAccount}, nil
 }
 
-func (t *Table) accountDelay(keys attemptKeys, perAccount bucket, nowMS int64) time.Duration {
-	if !t.isNewNetwork(keys) {
-		return 0
+// Check returns the error with which c would be rejected at nowMS, or at the replicated clock if that is later. It does
+// not count the attempt.
+func (t *Table) Check(c *fsmpb.TakeAttempt, nowMS int64) *session.Error {
+	_, err := t.admit(c, max(nowMS, t.env.ClockMS))
+	return err
+}
+
+// admit parses c, and rejects it if one of the counters that apply is exhausted.
+func (t *Table) admit(c *fsmpb.TakeAttempt, nowMS int64) (attempt, *session.Error) {
+	a, err := parseAttempt(c)
+	if err != nil {
+		return attempt{}, err
 	}
-	return t.counterDelay(keys.account, perAccount, nowMS)
+	forUser := t.counterDelay(a.keys.user, a.perUser, nowMS)
+	forAddress := t.counterDelay(a.keys.address, a.perAddress, nowMS)
+	var forAccount time.Duration
+	if t.isNewNetwork(a.keys) {
+		forUser = max(forUser, t.counterDelay(a.keys.subnetUser, a.perUser.forSubnet(), nowMS))
+		forAddress = max(forAddress, t.counterDelay(a.keys.subnet, a.perAddress.forSubnet(), nowMS))
+		forAccount = t.counterDelay(a.keys.account, a.perAccount, nowMS)
+	}
+	switch {
+	case forAddress > forUser:
+		return attempt{}, errThrottled(addressCounter, c.PerAddress, forAddress)
+	case forUser > 0:
+		return attempt{}, errThrottled(userCounter, c.PerUser, forUser)
+	case forAccount > 0:
+		return attempt{}, contract.ErrAccountThrottled(forAccount)
+	}
+	return a, nil
+}
+
+func errThrottled(counter string, limit *fsmpb.AttemptLimit, delay time.Duration) *session.Error {
+	window := time.Duration(limit.GetWindowMs()) * time.Millisecond
+	return contract.ErrThrottled(counter, int(limit.GetAttempts()), window, delay)
 }
 
 // counterDelay returns the time until a counter has capacity for one more attempt.

@@ -16,7 +16,8 @@ type key struct {
 	network [16]byte // the client network, or its subnet with bySubnet; zero = unknown
 	// user holds 16 bits of the user name's hash and the flag byUser; both are 0 in a counter for all users. It also holds
 	// the flags bySubnet and byAccount.
-	user uint32
+	user    uint32
+	service uint32 // see TakeAttempt.service_hash; 0 in all keys but the counters of networks and subnets
 }
 
 // The bits of key.user.
@@ -30,13 +31,21 @@ const (
 
 func (k key) encode() (encoded ttlmap.Key) {
 	copy(encoded[:], k.network[:])
-	binary.LittleEndian.PutUint32(encoded[len(k.network):], k.user)
+	binary.LittleEndian.PutUint32(encoded[16:], k.user)
+	binary.LittleEndian.PutUint32(encoded[20:], k.service)
 	return encoded
 }
 
 func decodeKey(encoded ttlmap.Key) key {
-	return key{network: [16]byte(encoded[:]), user: binary.LittleEndian.Uint32(encoded[16:])}
+	return key{
+		network: [16]byte(encoded[:]),
+		user:    binary.LittleEndian.Uint32(encoded[16:]),
+		service: binary.LittleEndian.Uint32(encoded[20:]),
+	}
 }
+
+// withoutService returns the key that all services and the direct clients share.
+func (k key) withoutService() key { return key{network: k.network, user: k.user} }
 
 // parseKey decodes the key of a snapshot record, which must be one that newAttemptKeys can produce.
 func parseKey(encoded []byte) (key, *session.Error) {
@@ -59,7 +68,7 @@ func (k key) isValid() bool {
 	case bySubnet, bySubnet | byUser:
 		return k.network == subnetOf(k.network[:])
 	case byAccount | byUser, lastReset | byUser:
-		return k.network == [16]byte{}
+		return k.network == [16]byte{} && k.service == 0
 	}
 	return false
 }
@@ -76,20 +85,28 @@ func CheckUserHash(field string, userHash uint32) *session.Error {
 	return check.Range(field, userHash, 0, userHashMask)
 }
 
-func checkClient(address []byte, userHash uint32) *session.Error {
-	return cmp.Or(check.Address("address", address), CheckUserHash("user_hash", userHash))
+// source is what TakeAttempt and Attempt have in common.
+type source interface {
+	GetAddress() []byte
+	GetUserHash() uint32
+	GetServiceHash() uint32
 }
 
-// newAttemptKeys requires arguments that checkClient accepts.
-func newAttemptKeys(address []byte, userHash uint32) attemptKeys {
-	network, subnet := networkOf(address), subnetOf(address)
+func checkSource(s source) *session.Error {
+	return cmp.Or(check.Address("address", s.GetAddress()), CheckUserHash("user_hash", s.GetUserHash()))
+}
+
+// newAttemptKeys requires a source that checkSource accepts.
+func newAttemptKeys(s source) attemptKeys {
+	network, subnet := networkOf(s.GetAddress()), subnetOf(s.GetAddress())
+	user, service := byUser|s.GetUserHash(), s.GetServiceHash()
 	return attemptKeys{
-		user:       key{network, byUser | userHash},
-		address:    key{network, 0},
-		subnetUser: key{subnet, bySubnet | byUser | userHash},
-		subnet:     key{subnet, bySubnet},
-		account:    key{user: byAccount | byUser | userHash},
-		hasAddress: len(address) != 0,
+		user:       key{network: network, user: user, service: service},
+		address:    key{network: network, service: service},
+		subnetUser: key{network: subnet, user: bySubnet | user, service: service},
+		subnet:     key{network: subnet, user: bySubnet, service: service},
+		account:    key{user: byAccount | user},
+		hasAddress: len(s.GetAddress()) != 0,
 	}
 }
 
@@ -107,13 +124,4 @@ func subnetOf(address []byte) [16]byte {
 		return [16]byte{}
 	}
 	return clientnet.Subnet(netip.AddrFrom16([16]byte(address))).As16()
-}
-
-// addressBytes returns an address as commands carry it.
-func addressBytes(address netip.Addr) []byte {
-	if !address.IsValid() {
-		return nil
-	}
-	b := address.As16()
-	return b[:]
 }

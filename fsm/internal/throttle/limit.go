@@ -2,7 +2,6 @@ package throttle
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -10,22 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Limit is the burst size of a counter. Attempts are replenished evenly over Window. The zero value means no limit.
-type Limit struct {
-	Attempts int
-	Window   time.Duration
-}
-
-// Proto converts the limit for a command. It returns nil for no limit.
-func (l Limit) Proto() *fsmpb.AttemptLimit {
-	if l.Attempts == 0 {
-		return nil
-	}
-	return &fsmpb.AttemptLimit{Attempts: uint32(l.Attempts), WindowMs: l.Window.Milliseconds()}
-}
-
-// bucket is a Limit as a leaky bucket, which holds windowMS and gains shareMS with each attempt. The zero value means
-// no limit.
+// bucket is an AttemptLimit as a leaky bucket, which holds windowMS and gains shareMS with each attempt. The zero value
+// means no limit.
 type bucket struct{ shareMS, windowMS int64 }
 
 // parseLimit validates and converts a limit; nil means no limit.
@@ -41,12 +26,6 @@ func parseLimit(field string, l *fsmpb.AttemptLimit) (bucket, *session.Error) {
 		return bucket{}, check.Within(field, err)
 	}
 	return bucket{shareMS: l.WindowMs / int64(l.Attempts), windowMS: l.WindowMs}, nil
-}
-
-// bucket converts a limit for a read. An invalid limit counts as none, because apply rejects the attempt anyway.
-func (l Limit) bucket() bucket {
-	b, _ := parseLimit("limit", l.Proto())
-	return b
 }
 
 func (b bucket) isLimited() bool { return b.shareMS != 0 }

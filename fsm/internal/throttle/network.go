@@ -11,7 +11,7 @@ import (
 // RememberLogin records that the password of a valid attempt was correct: its network becomes known, alone and with the
 // user. It does nothing if the address is unknown, or if the user has added too many networks.
 func (t *Table) RememberLogin(a *fsmpb.Attempt) {
-	keys := newAttemptKeys(a.Address, a.UserHash)
+	keys := newAttemptKeys(a)
 	if !keys.hasAddress {
 		return
 	}
@@ -50,14 +50,15 @@ func (t *Table) remember(k key) {
 
 func (t *Table) keepUntil(k key, expiryMS int64) {
 	capacity := t.budget.Capacity(contract.MaxKnownNetworks)
-	t.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiryMS}, capacity)
+	t.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.withoutService().encode(), ExpiryMS: expiryMS}, capacity)
 }
 
 // IsKnownNetwork reports whether any user logged in with a password from the network of address within
 // contract.KnownNetworkLifetime. It ignores which user, so it cannot be used to enumerate users. It returns false for
 // an invalid address.
 func (t *Table) IsKnownNetwork(address netip.Addr) bool {
-	return address.IsValid() && t.isKnown(key{network: networkOf(addressBytes(address))})
+	encoded := address.As16()
+	return address.IsValid() && t.isKnown(key{network: networkOf(encoded[:])})
 }
 
 // isNewNetwork reports whether the counters of the subnet and the account apply to an attempt. They do not for a user
@@ -65,4 +66,6 @@ func (t *Table) IsKnownNetwork(address netip.Addr) bool {
 // user's attempts.
 func (t *Table) isNewNetwork(keys attemptKeys) bool { return keys.hasAddress && !t.isKnown(keys.user) }
 
-func (t *Table) isKnown(k key) bool { return t.knownNetworks.Get(k.encode(), t.env.ClockMS) != nil }
+func (t *Table) isKnown(k key) bool {
+	return t.knownNetworks.Get(k.withoutService().encode(), t.env.ClockMS) != nil
+}

@@ -113,6 +113,9 @@ func (t *Table) restoreKnownNetwork(m *fsmpb.ExpiringRecord) *session.Error {
 	if k.user&bySubnet != 0 {
 		return session.Invalid("key", "identifies a subnet instead of a network")
 	}
+	if k.service != 0 {
+		return session.Invalid("key", "names a service, although all share the known networks")
+	}
 	bounds := table.Bounds{MaxLen: contract.MaxKnownNetworks, MaxTTL: contract.KnownNetworkLifetime}
 	return table.RestoreRecord(t.env, t.knownNetworks, bounds, m, struct{}{})
 }

@@ -45,6 +45,9 @@ type PasswordCheck struct {
 	Password string
 	Digest   *session.PasswordDigest // instead of the password; nil = none
 	Address  netip.Addr              // invalid = unknown
+	// Service is the service or admin that relays the attempt for its client; "" = none. It can name any Address, so its
+	// failures must not count against the logins that reach the cluster in another way.
+	Service string
 
 	Proof     session.SecondFactorProof
 	Policy    string           // of the session to create or renew; "" = none, or the user's first

@@ -52,15 +52,27 @@ func (th *Throttle) checkLocally(c PasswordCheck) error {
 	if now == 0 {
 		return nil
 	}
-	t, user := th.limits, th.HashUser(c.User)
-	wait, field := th.fsm.LoginThrottleDelay(c.Address, user, userAttemptLimit(t), addressAttemptLimit(t), now)
-	if wait > 0 {
-		return t.ThrottledError(field == "user", wait)
-	}
-	if wait := th.fsm.AccountThrottleDelay(c.Address, user, accountAttemptLimit(t), now); wait > 0 {
-		return contract.ErrAccountThrottled(wait)
+	if err := th.fsm.CheckLoginThrottle(th.attemptCommand(c), now); err != nil {
+		return err
 	}
 	return nil
+}
+
+func (th *Throttle) attemptCommand(c PasswordCheck) *fsmpb.TakeAttempt {
+	t := th.limits
+	return &fsmpb.TakeAttempt{
+		Address: core.EncodeAddress(c.Address), UserHash: uint32(th.HashUser(c.User)), ServiceHash: th.hashService(c.Service),
+		PerUser: attemptLimit(t.PerUser, t.Window), PerAddress: attemptLimit(t.PerAddress, t.Window),
+		PerAccount: attemptLimit(t.PerAccount, auth.AccountWindow),
+	}
+}
+
+// attemptLimit returns nil for 0 attempts, which means no limit.
+func attemptLimit(attempts int, window time.Duration) *fsmpb.AttemptLimit {
+	if attempts == 0 {
+		return nil
+	}
+	return &fsmpb.AttemptLimit{Attempts: uint32(attempts), WindowMs: window.Milliseconds()}
 }
 
 // takeAttempt counts a password attempt toward the login throttle. On return, this node has applied everything
@@ -73,13 +85,8 @@ func (th *Throttle) takeAttempt(ctx context.Context, c PasswordCheck) (*fsmpb.At
 	if t.PerUser == 0 && t.PerAddress == 0 && t.PerAccount == 0 {
 		return nil, th.core.CatchUp(ctx)
 	}
-	take := &fsmpb.TakeAttempt{
-		Address: core.EncodeAddress(c.Address), UserHash: uint32(th.HashUser(c.User)),
-		PerUser: userAttemptLimit(t).Proto(), PerAddress: addressAttemptLimit(t).Proto(),
-		PerAccount: accountAttemptLimit(t).Proto(),
-	}
 	began := time.Now()
-	taken := th.submitAttempt(ctx, take)
+	taken := th.submitAttempt(ctx, th.attemptCommand(c))
 	if taken.err != nil {
 		return nil, taken.err
 	}
@@ -173,14 +180,12 @@ func (th *Throttle) HashUser(user string) uint16 {
 	return binary.BigEndian.Uint16(h.Sum(nil))
 }
 
-func userAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
-	return fsm.AttemptLimit{Attempts: t.PerUser, Window: t.Window}
-}
-
-func addressAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
-	return fsm.AttemptLimit{Attempts: t.PerAddress, Window: t.Window}
-}
-
-func accountAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
-	return fsm.AttemptLimit{Attempts: t.PerAccount, Window: auth.AccountWindow}
+// hashService returns the log form of a service's name, which is 0 only for "".
+func (th *Throttle) hashService(service string) uint32 {
+	if service == "" {
+		return 0
+	}
+	h := sha256.New()
+	contract.WriteLengthPrefixed(h, "service", th.log.ID(), service)
+	return max(1, binary.BigEndian.Uint32(h.Sum(nil)))
 }
