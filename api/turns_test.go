@@ -350,6 +350,24 @@ func TestTurns_FollowTheReadIndexOfChecksInCrowd(t *testing.T) {
 	}
 }
 
+func TestTurns_CheckThatTimesOutIsRetryable(t *testing.T) {
+	t.Parallel()
+	for _, target := range []string{"/v1/session", "/v1/forward-auth"} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newProxiedFixture(t, func(*api.Config) {})
+			check := request{method: "GET", target: target, key: h.user}
+			usual := h.do(check).StatusCode
+			h.server.SetYield(func() { time.Sleep(time.Hour) }) // no further check gets a turn in time
+			late := 10 * runtime.GOMAXPROCS(0)
+			statuses := h.withWaitingChecks(check, unpacedChecks+late)()
+			served, rejected := statuses[usual], statuses[http.StatusServiceUnavailable]
+			if served < unpacedChecks || rejected < late/2 || served+rejected != unpacedChecks+late {
+				t.Errorf("%s: got statuses %v, want %d served and most others rejected with 503", target, statuses, unpacedChecks)
+			}
+		})
+	}
+}
+
 func TestTurns_GrowWithTheBody(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
