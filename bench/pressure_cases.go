@@ -348,7 +348,7 @@ func abandonedRequests(_ context.Context, p *target) (callerFactory, error) {
 	}, nil
 }
 
-// abandonedWrites is abandonedRequests for one user, who changes the own password from a subnet per connection.
+// abandonedWrites is abandonedRequests for one user, who requests a password change from a subnet per connection.
 func abandonedWrites(ctx context.Context, p *target) (callerFactory, error) {
 	if err := p.addUser(ctx, "greedy", bystanderPassword); err != nil {
 		return nil, err

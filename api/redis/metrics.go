@@ -69,7 +69,8 @@ func newMetrics(s *Server) (*metrics, error) {
 		}, func() float64 { return float64(s.connections.Stats().Open) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_redis_connections_rejected_total",
-			Help: "Connections that were closed before AUTH, because a limit of connections was reached.",
+			Help: "Connections that were closed before AUTH, at a limit of connections, or because their client left during " +
+				"a long wait.",
 		}, func() float64 {
 			stats := s.connections.Stats()
 			return float64(stats.Rejected + stats.Evicted)

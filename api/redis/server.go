@@ -90,7 +90,7 @@ func New(config Config, service Service) (*Server, error) {
 // a node still admits 512 of them a second.
 const timeToAuthenticate = 500 * time.Millisecond
 
-// maxBacklog is how many accepted connections may wait for a slot. It is the default listen backlog of Linux. With
+// maxBacklog is how many accepted connections may wait at a full port. It is the default listen backlog of Linux. With
 // much less, a small flood would close other connections from its address or subnet, instead of delaying them.
 const maxBacklog = 4096
 
