@@ -33,55 +33,57 @@ const (
 //
 //  1. Callers from known networks go first. A quarter of the slots is reserved for them, and a quarter for the others
 //     even when many known callers are waiting.
-//  2. Within both classes, subnets form tiers by their recent attempts, and each tier gets half the turns of the one
-//     before. From a known network, only unsuccessful attempts count, and a success resets them (CountSuccess). A flood
-//     from many subnets soon has the last tier to itself, so it locks out neither a user from another subnet nor that
-//     user's next attempts. Unknown networks of busy allocations have separate tiers.
-//  3. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
+//  2. Within both classes, the direct callers take turns with each service, because a service can name any address.
+//  3. Within these, subnets form tiers by their recent attempts, and each tier gets half the turns of the one before.
+//     From a known network, only unsuccessful attempts count, and a success resets them (CountSuccess). A flood from
+//     many subnets soon has the last tier to itself, so it locks out neither a user from another subnet nor that user's
+//     next attempts. Unknown networks of busy allocations have separate tiers.
+//  4. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
 //     within a subnet (address, /64), and the users within a network. No throttle limits correct passwords, so from the
 //     third on, one user's checks in a class share a single turn. Only two of a class run at a time, and three in
 //     all, or they would fill the slots and the Hasher's queue, which has no shares.
-//  4. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
+//  5. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
-//  5. No check starts with less than a quarter of its time left. Under overload, all would otherwise start just before
+//  6. No check starts with less than a quarter of its time left. Under overload, all would otherwise start just before
 //     their deadlines, and fail after their hashes.
 //
-// Only one check per user and subnet runs at a time: a pending attempt is not known to be wrong, so it must not use up
-// the login throttle's allowance. PasswordCheckQueue is safe for concurrent use.
+// Only one check per user, subnet and service runs at a time: a pending attempt is not known to be wrong, so it must
+// not use up the login throttle's allowance. PasswordCheckQueue is safe for concurrent use.
 type PasswordCheckQueue struct {
 	random          func(n int) int // 0 to n-1
 	maxUnknown      int             // limit of unknown
 	reservedUnknown int             // limit on running checks from unknown networks while known ones are waiting
 
-	mu         sync.Mutex
-	free       int // unused slots
-	unknown    int // running checks from unknown networks
-	maxWaiting int
-	waiting    fairqueue.Queue[any, *waiter]
-	busy       map[userAndSubnet]int // running checks and calls of Exclude; no zero values
-	pending    map[userAndClass]int  // waiting and running checks; no zero values
-	running    map[userAndClass]int  // no zero values
-	recent     fairqueue.RecentAttempts
-	resets     *simplelru.LRU[string, time.Time] // by user
+	mu              sync.Mutex
+	free            int // unused slots
+	unknown         int // running checks from unknown networks
+	maxWaiting      int
+	waiting         fairqueue.Queue[any, *waiter]
+	busy            map[origin]int                    // running checks and calls of Exclude; no zero values
+	pending         map[userAndClass]int              // waiting and running checks; no zero values
+	running         map[userAndClass]int              // no zero values
+	direct, relayed fairqueue.RecentAttempts          // see recentLocked
+	resets          *simplelru.LRU[string, time.Time] // by user
 }
 
 // Caller identifies the client of a password check.
 type Caller struct {
 	Address netip.Addr // invalid = unknown
 	User    string     // case-folded
+	Service string     // that relays the check and has named Address; "" = none
 	// Known is true if any user has logged in from the caller's network before. It must not depend on the named user, or
 	// the response time would reveal which accounts exist.
 	Known bool
 }
 
-// userAndSubnet is a user and the subnet from which its password is checked.
-type userAndSubnet struct {
-	subnet netip.Addr
-	user   string
+// origin is a user, and the subnet and service from which its password is checked.
+type origin struct {
+	subnet        netip.Addr
+	user, service string
 }
 
-func userAndSubnetOf(address netip.Addr, user string) userAndSubnet {
-	return userAndSubnet{clientnet.Subnet(address), user}
+func originOf(c Caller) origin {
+	return origin{subnet: clientnet.Subnet(c.Address), user: c.User, service: c.Service}
 }
 
 // userAndClass separates a user's checks from known networks from the others, which any client can cause.
@@ -92,7 +94,7 @@ type userAndClass struct {
 
 // waiter is a caller that has no slot yet.
 type waiter struct {
-	userAndSubnet
+	origin
 	known    bool
 	network  netip.Addr
 	item     *fairqueue.Item[any, *waiter] // nil unless it was queued
@@ -101,10 +103,10 @@ type waiter struct {
 
 func newWaiter(c Caller) *waiter {
 	return &waiter{
-		userAndSubnet: userAndSubnetOf(c.Address, c.User),
-		known:         c.Known,
-		network:       clientnet.Network(c.Address),
-		admitted:      make(chan bool, 1),
+		origin:   originOf(c),
+		known:    c.Known,
+		network:  clientnet.Network(c.Address),
+		admitted: make(chan bool, 1),
 	}
 }
 
@@ -118,7 +120,7 @@ func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 	return &PasswordCheckQueue{
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
-		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]int{}, pending: map[userAndClass]int{},
+		free: concurrent, maxWaiting: max(1, waiting), busy: map[origin]int{}, pending: map[userAndClass]int{},
 		running: map[userAndClass]int{}, resets: resets,
 	}
 }
@@ -153,10 +155,10 @@ func (q *PasswordCheckQueue) withdraw(w *waiter) {
 	}
 }
 
-// Exclude makes further checks of c's user from c's subnet wait until end is called, as a running check does. It takes
-// no slot, so no other caller waits. end must be called once.
+// Exclude makes further checks of c's user, subnet and service wait until end is called, as a running check does. It
+// takes no slot, so no other caller waits. end must be called once.
 func (q *PasswordCheckQueue) Exclude(c Caller) (end func()) {
-	key := userAndSubnetOf(c.Address, c.User)
+	key := originOf(c)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.busy[key]++
@@ -174,7 +176,7 @@ func (q *PasswordCheckQueue) CountFailure(c Caller) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.recent.Add(clientnet.Subnet(c.Address))
+	q.recentLocked(c.Service).Add(clientnet.Subnet(c.Address))
 }
 
 // CountSuccess records that the credentials of c were right. That resets the recent attempts of its subnet, at most
@@ -184,18 +186,28 @@ func (q *PasswordCheckQueue) CountSuccess(c Caller) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	lastReset, _ := q.resets.Peek(c.User)
-	if q.recent.Tier(subnet) == 0 || time.Since(lastReset) < resetInterval {
+	recent := q.recentLocked(c.Service)
+	if recent.Tier(subnet) == 0 || time.Since(lastReset) < resetInterval {
 		return
 	}
-	q.recent.Forget(subnet)
+	recent.Forget(subnet)
 	q.resets.Add(c.User, time.Now())
 }
 
-// HasRunningCheck reports whether a check for user from the subnet of address is running, or excluded.
-func (q *PasswordCheckQueue) HasRunningCheck(address netip.Addr, user string) bool {
+// recentLocked returns the attempts that determine the tiers of a service, or of the direct callers for "". All
+// services share one record, which only orders the checks within each.
+func (q *PasswordCheckQueue) recentLocked(service string) *fairqueue.RecentAttempts {
+	if service == "" {
+		return &q.direct
+	}
+	return &q.relayed
+}
+
+// HasRunningCheck reports whether a check of c's user, subnet and service is running, or excluded.
+func (q *PasswordCheckQueue) HasRunningCheck(c Caller) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.busy[userAndSubnetOf(address, user)] > 0
+	return q.busy[originOf(c)] > 0
 }
 
 // WaiterCount returns the number of waiting callers.
@@ -246,19 +258,20 @@ type checkTier struct {
 }
 
 func (q *PasswordCheckQueue) tierLocked(w *waiter) checkTier {
-	return checkTier{attempts: q.recent.Tier(w.subnet), busyAllocation: !w.known && q.recent.IsAllocationBusy(w.subnet)}
+	recent := q.recentLocked(w.service)
+	return checkTier{attempts: recent.Tier(w.subnet), busyAllocation: !w.known && recent.IsAllocationBusy(w.subnet)}
 }
 
 func (q *PasswordCheckQueue) pathLocked(w *waiter, tier checkTier) []any {
 	if q.pending[w.userAndClass()] > maxSharesPerUser {
-		return []any{w.known, tier, repeatedNames{}, w.user, w.subnet, w.network}
+		return []any{w.known, w.service, tier, repeatedNames{}, w.user, w.subnet, w.network}
 	}
-	return []any{w.known, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
+	return []any{w.known, w.service, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
 }
 
 // rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.
 func (q *PasswordCheckQueue) rejectLocked(w *waiter) {
-	q.recent.Add(w.subnet)
+	q.recentLocked(w.service).Add(w.subnet)
 	q.forgetLocked(w)
 	w.admitted <- false
 }
@@ -277,7 +290,7 @@ func decrement[K comparable](counts map[K]int, key K) {
 func (q *PasswordCheckQueue) canRunLocked(w *waiter) bool {
 	inClass, inOtherClass := q.running[w.userAndClass()], q.running[userAndClass{w.user, !w.known}]
 	switch {
-	case q.busy[w.userAndSubnet] > 0 || q.free == 0:
+	case q.busy[w.origin] > 0 || q.free == 0:
 		return false
 	case inClass >= maxSharesPerUser || inClass+inOtherClass >= maxRunningPerUser:
 		return false
@@ -290,9 +303,9 @@ func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 	q.running[w.userAndClass()]++
 	if !w.known {
 		q.unknown++
-		q.recent.Add(w.subnet)
+		q.recentLocked(w.service).Add(w.subnet)
 	}
-	q.busy[w.userAndSubnet]++
+	q.busy[w.origin]++
 	w.admitted <- true
 }
 
@@ -303,7 +316,7 @@ func (q *PasswordCheckQueue) dequeue(w *waiter) bool {
 	if w.item == nil || !q.waiting.Remove(w.item) {
 		return false
 	}
-	q.recent.Add(w.subnet)
+	q.recentLocked(w.service).Add(w.subnet)
 	q.forgetLocked(w)
 	return true
 }
@@ -318,11 +331,11 @@ func (q *PasswordCheckQueue) release(w *waiter) {
 		q.unknown--
 	}
 	q.forgetLocked(w)
-	q.endBusyLocked(w.userAndSubnet)
+	q.endBusyLocked(w.origin)
 }
 
 // endBusyLocked undoes one count in busy, and admits the next waiters.
-func (q *PasswordCheckQueue) endBusyLocked(key userAndSubnet) {
+func (q *PasswordCheckQueue) endBusyLocked(key origin) {
 	decrement(q.busy, key)
 	for next := q.nextRunnableLocked(); next != nil; next = q.nextRunnableLocked() {
 		q.waiting.Serve(next)

@@ -427,12 +427,15 @@ func TestCheckQueue_Busy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !queue.HasRunningCheck(near, "ada") || queue.HasRunningCheck(away, "ada") || queue.HasRunningCheck(here, "bob") {
+	isRunning := func(address netip.Addr, user string) bool {
+		return queue.HasRunningCheck(auth.Caller{Address: address, User: user})
+	}
+	if !isRunning(near, "ada") || isRunning(away, "ada") || isRunning(here, "bob") {
 		t.Error("another's check goes on, or not this one")
 	}
 	done()
 	done()
-	if queue.HasRunningCheck(here, "ada") {
+	if isRunning(here, "ada") {
 		t.Error("the check goes on after its end")
 	}
 }
@@ -503,6 +506,28 @@ func TestCheckQueue_GuessesFromManySubnetsSpareRepeatedAttempts(t *testing.T) {
 					if err := check(t.Context(), queue, c); err != nil {
 						t.Errorf("known %v, subnet %d, %s: %v", known, i, user, err)
 					}
+				}
+			}
+			stop()
+			time.Sleep(time.Second)
+		})
+	}
+}
+
+// The service names the addresses of its victims.
+func TestCheckQueue_FloodOfServiceSparesOtherLoginsFromItsSubnets(t *testing.T) {
+	t.Parallel()
+	for _, service := range []string{"", "another service"} {
+		synctest.Test(t, func(t *testing.T) {
+			queue := auth.NewPasswordCheckQueue(1, 64)
+			ctx, stop := context.WithCancel(t.Context())
+			flood(ctx, queue, func(n int) auth.Caller {
+				return auth.Caller{User: fmt.Sprint("guess", n), Service: "flooding", Known: true}
+			}, time.Minute)
+			for i := range 20 {
+				c := auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i), 0, 1}), User: "ann", Service: service, Known: true}
+				if err := check(t.Context(), queue, c); err != nil {
+					t.Errorf("login %d through %q: %v", i, service, err)
 				}
 			}
 			stop()

@@ -86,13 +86,13 @@ func (pw *Passwords) Check(ctx context.Context, c PasswordCheck) (PasswordResult
 
 func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (PasswordResult, error) {
 	queue := pw.queueFor(c)
-	if !queue.HasRunningCheck(c.Address, c.User) {
+	caller := auth.Caller{Address: c.Address, User: c.User, Service: c.Service, Known: pw.fsm.HasRecentLoginFrom(c.Address)}
+	if !queue.HasRunningCheck(caller) {
 		// a running check counts toward the throttle for now, but may yet succeed
 		if err := pw.throttle.check(ctx, c); err != nil {
 			return PasswordResult{}, err
 		}
 	}
-	caller := auth.Caller{Address: c.Address, User: c.User, Known: pw.fsm.HasRecentLoginFrom(c.Address)}
 	done, err := queue.Acquire(ctx, caller)
 	if err != nil {
 		return PasswordResult{}, contract.AsError("wait in password queue", err)
