@@ -11,15 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-const (
-	// connectionCost is the processor time of a connection with AUTH, two commands and its end. The case
-	// abandoned-commands of the pressure benchmark measures it.
-	connectionCost = 250 * time.Microsecond
-	// overloadWait is the wait after which a connection is not served if its client has left. Other queues reject their
-	// requests after about as long. Without this limit, a client whose timeout is shorter than the backlog would never be
-	// served again.
-	overloadWait = time.Second
-)
+// connectionCost is the processor time of a connection with AUTH, two commands and its end. The case
+// abandoned-commands of the pressure benchmark measures it.
+const connectionCost = 250 * time.Microsecond
 
 // Backlog holds accepted connections until the port has room and the node has time for them. It adds them in turn by
 // client, subnet and address. In the kernel's listen backlog, a new client would wait behind a whole flood. Its methods
@@ -29,7 +23,7 @@ const (
 // Those of a trusted proxy are exempt: the Backlog cannot tell its clients apart, so it would delay them all.
 type Backlog struct {
 	limiter *Limiter
-	size    int
+	config  BacklogConfig
 	done    chan struct{} // closed when the goroutine has ended
 
 	mu      sync.Mutex
@@ -43,10 +37,18 @@ type acceptedConn struct {
 	at time.Time
 }
 
-// NewBacklog returns a Backlog for size connections beyond Limits.Total, at least 1. Its goroutine calls serve with
-// each connection that the Limiter admits, so serve must not block. The caller must call Close.
-func (lim *Limiter) NewBacklog(size int, serve func(*Conn)) *Backlog {
-	b := &Backlog{limiter: lim, size: size, done: make(chan struct{})}
+// BacklogConfig configures a Backlog. Both fields must be positive.
+type BacklogConfig struct {
+	Size int // how many connections can wait beyond Limits.Total
+	// Timeout is the wait after which a connection is closed unread if its client has left. Until then it is served,
+	// because a client may send writes without reading their replies.
+	Timeout time.Duration
+}
+
+// NewBacklog returns an empty Backlog. Its goroutine calls serve with each connection that the Limiter admits, so serve
+// must not block. The caller must call Close.
+func (lim *Limiter) NewBacklog(c BacklogConfig, serve func(*Conn)) *Backlog {
+	b := &Backlog{limiter: lim, config: c, done: make(chan struct{})}
 	b.changed.L = &b.mu
 	go b.run(serve)
 	return b
@@ -60,7 +62,7 @@ func (b *Backlog) Push(raw net.Conn) {
 	path := []string{lim.clientOf(key), key.flow(), clientnet.Network(address).String()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if free := lim.limits.Total - int(lim.open.Load()); b.waiting.Len() >= b.size+free {
+	if free := lim.limits.Total - int(lim.open.Load()); b.waiting.Len() >= b.config.Size+free {
 		b.rejectWaitingLocked(b.waiting.Victim(path, connectionCost, rand.IntN))
 	}
 	item := b.waiting.Push(path, connectionCost, acceptedConn{Conn: raw, at: time.Now()})
@@ -95,7 +97,7 @@ func (b *Backlog) run(serve func(*Conn)) {
 	}
 	checkpoint := fairqueue.NewCostCheckpoint(pause)
 	for accepted, ok := b.next(); ok; accepted, ok = b.next() {
-		if time.Since(accepted.at) > overloadWait && socket.HasPeerClosed(accepted.Conn) {
+		if time.Since(accepted.at) > b.config.Timeout && socket.HasPeerClosed(accepted.Conn) {
 			b.limiter.reject(accepted.Conn)
 			continue
 		}

@@ -19,7 +19,7 @@ func TestBacklog_SkipsOnlyLateConnectionsWhoseClientHasLeft(t *testing.T) {
 	rejected := func(pause time.Duration) (count uint64) {
 		synctest.Test(t, func(*testing.T) {
 			lim := connlimit.New(connlimit.Limits{Total: 1000, Yield: func() { time.Sleep(pause) }})
-			backlog := lim.NewBacklog(1, func(*connlimit.Conn) {})
+			backlog := lim.NewBacklog(connlimit.BacklogConfig{Size: 1, Timeout: time.Second}, func(*connlimit.Conn) {})
 			for range 10 {
 				backlog.Push(server)
 			}

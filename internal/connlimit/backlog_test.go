@@ -18,7 +18,7 @@ func connectAfter(
 	lim *connlimit.Limiter, others int, client string, serve func(*connlimit.Conn),
 ) (after time.Duration, served bool) {
 	began, last := time.Now(), &fakeConn{from: client}
-	backlog := lim.NewBacklog(backlogSize, func(c *connlimit.Conn) {
+	backlog := lim.NewBacklog(connlimit.BacklogConfig{Size: backlogSize, Timeout: time.Second}, func(c *connlimit.Conn) {
 		if c.Conn == last {
 			after, served = time.Since(began), true
 		}
@@ -76,7 +76,9 @@ const busyPause = 20 * time.Millisecond
 func passOnBusyNode(limits connlimit.Limits, addresses []string) (map[string]time.Duration, connlimit.Stats) {
 	limits.Total, limits.Yield = len(addresses), func() { time.Sleep(busyPause) }
 	lim, began, served := connlimit.New(limits), time.Now(), map[string]time.Duration{}
-	backlog := lim.NewBacklog(1, func(c *connlimit.Conn) { served[c.Conn.(*fakeConn).from] = time.Since(began) })
+	backlog := lim.NewBacklog(connlimit.BacklogConfig{Size: 1, Timeout: time.Second}, func(c *connlimit.Conn) {
+		served[c.Conn.(*fakeConn).from] = time.Since(began)
+	})
 	for _, address := range addresses {
 		backlog.Push(&fakeConn{from: address})
 		synctest.Wait()
