@@ -24,6 +24,22 @@ static_resources:
                 upgrade_configs: [{upgrade_type: websocket}]
                 stream_idle_timeout: 3600s
                 http_filters:
+                  # Requests from one address (IPv6: /64): 500 a second, after a burst of 1,000. Further ones get 429.
+                  # Raise the limit if thousands of users share an address, as behind a CDN.
+                  - name: envoy.filters.http.local_ratelimit
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                      stat_prefix: clients
+                      filter_enabled: {default_value: {numerator: 100}}
+                      filter_enforced: {default_value: {numerator: 100}}
+                      rate_limits: [{actions: [{masked_remote_address: {v6_prefix_mask_len: 64}}]}]
+                      descriptors:
+                        - entries: [{key: masked_remote_address}]
+                          token_bucket: &bucket {max_tokens: 1000, tokens_per_fill: 500, fill_interval: 1s}
+                      max_dynamic_descriptors: 10000
+                      # Envoy requires a default bucket. No request with an address uses it.
+                      token_bucket: *bucket
+                      always_consume_default_token_bucket: false
                   # Remove identity headers sent by the client.
                   - name: envoy.filters.http.header_mutation
                     typed_config:

@@ -1,0 +1,159 @@
+//go:build integration
+
+package e2e_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+// The tests lower the shipped limits to clientLimit. limitedClient reaches it, and otherClient does not.
+const (
+	clientLimit   = 4
+	limitedClient = "127.1.0.1"
+	otherClient   = "127.1.0.2"
+)
+
+// limitedProxy is a proxy in front of an HTTP server that stands in for the nodes and the site.
+type limitedProxy struct {
+	address string
+	held    atomic.Int32 // requests for /slow, which last until the test ends
+}
+
+// startLimitedProxy starts a proxy after replacing each key of changes in the named file.
+func startLimitedProxy(t *testing.T, p proxy, file string, changes map[string]string) *limitedProxy {
+	t.Helper()
+	limited := new(limitedProxy)
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/slow":
+			limited.held.Add(1)
+			<-t.Context().Done()
+		case r.URL.Path == "/v1/forward-auth" && !r.URL.Query().Has("status"):
+			w.WriteHeader(http.StatusNoContent)
+		}
+	}))
+	t.Cleanup(backend.Close)
+	p.file = file
+	p.rewrite = func(t *testing.T, text string) string {
+		t.Helper()
+		for old, replacement := range changes {
+			text = mustReplace(t, text, old, replacement)
+		}
+		return text
+	}
+	address := backend.Listener.Addr().String()
+	l, _ := launchProxy(t, &cluster{nodes: []*server{{api: address}}}, p, address)
+	limited.address = l.address
+	attempts := 0
+	testutil.Eventually(t, p.name+" to respond", func() error {
+		attempts++ // each has its own address, so that none reaches a limit
+		return limited.expect(t, fmt.Sprintf("127.2.%d.%d", attempts/256, attempts%256), http.StatusOK, "/")
+	})
+	return limited
+}
+
+// expect sends a request on a new connection, which stays open until the test ends.
+func (p *limitedProxy) expect(t *testing.T, source string, status int, path string) error {
+	l, err := httpConnFrom(t, source, p.address)
+	if err != nil {
+		return err
+	}
+	_, err = l.expect(status, script(path))
+	return err
+}
+
+func TestForwardAuth_ProxiesLimitRequestRate(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	for _, test := range []struct {
+		proxy   proxy
+		file    string
+		changes map[string]string // to clientLimit requests, and at most one more each minute
+	}{
+		{proxies()[0], "nginx.conf", map[string]string{"500r/s": "1r/m", "burst=2000 delay=500": "burst=4 delay=4"}},
+		{proxies()[2], "haproxy.cfg", map[string]string{"gt 1000": "gt 4", "http_req_rate(2s)": "http_req_rate(1h)"}},
+		{proxies()[4], "envoy.yaml", map[string]string{
+			"1000, tokens_per_fill: 500, fill_interval: 1s": "4, tokens_per_fill: 1, fill_interval: 60s",
+		}},
+	} {
+		t.Run(test.proxy.name, func(t *testing.T) {
+			p := startLimitedProxy(t, test.proxy, test.file, test.changes)
+			for range clientLimit {
+				if err := p.expect(t, limitedClient, http.StatusOK, "/"); err != nil {
+					t.Fatalf("within the limit: %v", err)
+				}
+			}
+			for _, path := range []string{"/", loginPage} {
+				p.wantRateLimited(t, path)
+				if err := p.expect(t, otherClient, http.StatusOK, path); err != nil {
+					t.Errorf("from another address: %v", err)
+				}
+			}
+		})
+	}
+}
+
+// wantRateLimited sends requests until one gets 429. It allows for refills on a slow machine.
+func (p *limitedProxy) wantRateLimited(t *testing.T, path string) {
+	t.Helper()
+	var err error
+	for range 4 * clientLimit {
+		if err = p.expect(t, limitedClient, http.StatusTooManyRequests, path); err == nil {
+			return
+		}
+	}
+	t.Errorf("beyond the limit: %v", err)
+}
+
+func TestForwardAuth_ProxiesLimitConcurrentRequests(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	for file, p := range map[string]proxy{"nginx.conf": proxies()[0], "haproxy.cfg": proxies()[2]} {
+		t.Run(p.name, func(t *testing.T) {
+			limited := startLimitedProxy(t, p, file, map[string]string{" 2048": fmt.Sprint(" ", clientLimit)})
+			for range clientLimit {
+				l, err := httpConnFrom(t, limitedClient, limited.address)
+				if err != nil {
+					t.Fatal(err)
+				}
+				fmt.Fprint(l.conn, "GET /slow HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			}
+			testutil.Eventually(t, "the requests to arrive", func() bool { return limited.held.Load() == clientLimit })
+			for _, path := range []string{"/", loginPage} {
+				if err := limited.expect(t, limitedClient, http.StatusTooManyRequests, path); err != nil {
+					t.Errorf("beyond the limit: %v", err)
+				}
+				if err := limited.expect(t, otherClient, http.StatusOK, path); err != nil {
+					t.Errorf("from another address: %v", err)
+				}
+			}
+		})
+	}
+}
+
+func TestForwardAuth_ProxiesLimitConnections(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	p := startLimitedProxy(t, proxies()[2], "haproxy.cfg", map[string]string{
+		"gt 4096":                  fmt.Sprint("gt ", clientLimit),
+		"timeout http-request 10s": "timeout http-request 1h", // so that no timeout closes an idle connection
+		"timeout client 60s":       "timeout client 1h",
+	})
+	for range clientLimit {
+		if err := p.expect(t, limitedClient, http.StatusOK, "/"); err != nil {
+			t.Fatalf("within the limit: %v", err)
+		}
+	}
+	if err := p.expect(t, limitedClient, http.StatusOK, "/"); err == nil {
+		t.Error("a connection beyond the limit was served")
+	}
+	if err := p.expect(t, otherClient, http.StatusOK, "/"); err != nil {
+		t.Errorf("from another address: %v", err)
+	}
+}
