@@ -157,3 +157,24 @@ func TestForwardAuth_ProxiesLimitConnections(t *testing.T) {
 		t.Errorf("from another address: %v", err)
 	}
 }
+
+// Envoy's default circuit breakers allow a site 1,024 connections, including WebSockets.
+func TestForwardAuth_EnvoyServesBesideManyLongRequests(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	const batches, batch = 11, 100
+	p := startLimitedProxy(t, proxies()[4], "envoy.yaml", nil)
+	for i := range batches {
+		for range batch {
+			l, err := httpConnFrom(t, fmt.Sprint("127.3.0.", i+1), p.address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			fmt.Fprint(l.conn, "GET /slow HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		}
+		testutil.Eventually(t, "the requests to arrive", func() bool { return int(p.held.Load()) == (i+1)*batch })
+	}
+	if err := p.expect(t, otherClient, http.StatusOK, "/"); err != nil {
+		t.Error(err)
+	}
+}

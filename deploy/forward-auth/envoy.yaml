@@ -164,6 +164,8 @@ static_resources:
   clusters:
     - name: site
       connect_timeout: 1s
+      # By default, all users together get 1,024 connections to the site, including WebSockets.
+      circuit_breakers: {thresholds: [{max_connections: 65536, max_requests: 65536}]}
       load_assignment:
         cluster_name: site
         endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 8000}}}}]}]
