@@ -103,9 +103,8 @@ func (s *Server) Serve(l net.Listener) error {
 	s.mu.Lock()
 	s.listeners = append(s.listeners, l)
 	s.mu.Unlock()
-	backlog := s.connections.NewBacklog(
-		connlimit.BacklogConfig{Size: min(s.config.MaxConnections, maxBacklog), Timeout: s.config.RequestTimeout}, s.startConn,
-	)
+	limits := connlimit.BacklogConfig{Size: min(s.config.MaxConnections, maxBacklog), Timeout: s.config.RequestTimeout}
+	backlog := s.connections.NewBacklog(limits, s.startConn)
 	defer backlog.Close()
 	for !s.draining.Load() {
 		raw, err := l.Accept()
