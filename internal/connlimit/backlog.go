@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-// connectionCost is the processor time of a connection with AUTH, two commands and its end. The case
-// abandoned-commands of the pressure benchmark measures it.
+// connectionCost estimates the processor time of a connection with AUTH, two commands and its end. It is rounded up
+// from the nodes' CPU usage in the case abandoned-commands of the pressure benchmark.
 const connectionCost = 250 * time.Microsecond
 
 // Backlog holds accepted connections until the port has room and the node has time for them. It adds them in turn by
