@@ -241,7 +241,7 @@ func TestTransferLeadership_SkipsUnreachableMember(t *testing.T) {
 	net.isolate(away)
 	testutil.Eventually(t, "the leader misses it", func() bool {
 		leader = leaderOf(t, rest...)
-		return !healthy(leader, away)
+		return !healthy(leader, away) && cluster.IsUnreachable(leader.Cluster, away.NodeID())
 	})
 	err := leader.TransferLeadership(t.Context(), away.NodeID())
 	if !errors.Is(err, cluster.ErrConflict) || !strings.Contains(err.Error(), "unreachable") {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 )
 
@@ -21,6 +23,11 @@ func CountTermQueries(c *Cluster) *atomic.Int64 {
 func ConfiguredAddress(c *Cluster, id string) string {
 	s, _ := c.raftServer(id)
 	return string(s.Address)
+}
+
+// IsUnreachable reports whether leader c has failed to send entries to id, and has had no response since.
+func IsUnreachable(c *Cluster, id string) bool {
+	return c.transport.IsUnreachable(raft.ServerID(id), c.Term())
 }
 
 // Release makes member id leave without its taking part, as if it had stopped before it received the change.
