@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 	"github.com/hydrastore/hydrastore/cluster/internal/readindex"
+	"github.com/hydrastore/hydrastore/cluster/internal/reload"
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 	"github.com/hydrastore/hydrastore/internal/progress"
@@ -50,6 +51,7 @@ type Cluster struct {
 
 	raft          atomic.Pointer[raft.Raft]     // nil before bootstrap
 	transport     *transport.Transport          // set with raft
+	reloader      *reload.Reloader              // set with raft
 	notifications *transport.LeadershipNotifier // set with raft
 	gossip        atomic.Pointer[gossip.Pool]   // nil before bootstrap
 	ready         chan struct{}                 // closed when raft is set

@@ -99,7 +99,7 @@ type Config struct {
 	TLS *TLSFiles
 
 	// ElectionTimeout is how long a follower waits without leader contact before it starts an election. The heartbeat and
-	// lease timeouts equal it. Lower values recover faster from a dead leader (500 ms: 1.3 s at the 95th percentile), but
+	// lease timeouts equal it. Lower values recover faster from a dead leader (500 ms: 1.5 s at the 95th percentile), but
 	// pauses (garbage collection, disk flushes, overload) trigger more elections. Default 500 ms.
 	ElectionTimeout time.Duration
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hydrastore/hydrastore/cluster/internal/reload"
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
@@ -54,6 +55,7 @@ func (c *Cluster) startRaft() error {
 	}
 	c.loading.Begin(c.log, "replaying the log", int64(r.LastIndex()-min(r.LastIndex(), c.applied.Load())))
 	c.measureDiskSpace() // before the first write is accepted
+	c.reloader = reload.New(r)
 	c.raft.Store(r)
 	if c.ctx.Err() != nil { // Shutdown may have missed this instance
 		return errors.Join(ErrClosed, c.stopRaft())
@@ -64,11 +66,12 @@ func (c *Cluster) startRaft() error {
 		}
 	}
 	if c.canSkipElectionTimeout(justBootstrapped) {
-		if err := c.startElectionNow(r); err != nil {
+		if err := c.reloader.CheckLeaderContact(); err != nil {
 			return err
 		}
 	}
 	close(c.ready)
+	c.goBackground(c.runElectionTimer)
 	c.goBackground(c.watchLeadership)
 	c.goBackground(c.watchHungDisk)
 	c.goBackground(c.watchProgress)
@@ -111,9 +114,7 @@ func (c *Cluster) raftConfig() *raft.Config {
 	rc := raft.DefaultConfig()
 	rc.ProtocolVersion = raft.ProtocolVersionMax
 	rc.LocalID = raft.ServerID(c.NodeID())
-	rc.HeartbeatTimeout = c.cfg.ElectionTimeout + timeoutPadding
-	rc.ElectionTimeout = c.cfg.ElectionTimeout + timeoutPadding
-	rc.LeaderLeaseTimeout = c.cfg.ElectionTimeout
+	reload.SetTimeouts(rc, c.cfg.ElectionTimeout)
 	rc.CommitTimeout = c.cfg.CommitTimeout
 	rc.MaxAppendEntries = maxAppendEntries
 	rc.BatchApplyCh = true
@@ -266,15 +267,10 @@ func (c *Cluster) awaitSnapshot(r *raft.Raft, snapshot raft.Future) error {
 }
 
 func (c *Cluster) updateTrailingLogs(r *raft.Raft) error {
-	reload := r.ReloadableConfig()
-	reload.TrailingLogs = c.store.SnapshotTrigger().TrailingLogs()
 	if c.hasFollowerCatchingUp(r) {
-		reload.TrailingLogs = c.store.SnapshotTrigger().TrailingLogsForCatchUp()
+		return c.reloader.SetTrailingLogs(c.store.SnapshotTrigger().TrailingLogsForCatchUp())
 	}
-	if err := r.ReloadConfig(reload); err != nil {
-		return fmt.Errorf("set the trailing log: %w", err)
-	}
-	return nil
+	return c.reloader.SetTrailingLogs(c.store.SnapshotTrigger().TrailingLogs())
 }
 
 // hasFollowerCatchingUp reports whether this node leads a reachable follower that lacks entries of the newest snapshot.
