@@ -78,6 +78,7 @@ func TestForwardAuth_ProxiesLimitRequestRate(t *testing.T) {
 	}{
 		{proxies()[0], "nginx.conf", map[string]string{"500r/s": "1r/m", "burst=2000 delay=500": "burst=4 delay=4"}},
 		{proxies()[2], "haproxy.cfg", map[string]string{"gt 1000": "gt 4", "http_req_rate(2s)": "http_req_rate(1h)"}},
+		{proxies()[3], "traefik-site.yaml", map[string]string{"500, period: 1s, burst: 1000": "1, period: 1m, burst: 4"}},
 		{proxies()[4], "envoy.yaml", map[string]string{
 			"1000, tokens_per_fill: 500, fill_interval: 1s": "4, tokens_per_fill: 1, fill_interval: 60s",
 		}},
@@ -114,9 +115,17 @@ func (p *limitedProxy) wantRateLimited(t *testing.T, path string) {
 func TestForwardAuth_ProxiesLimitConcurrentRequests(t *testing.T) {
 	testutil.RequireExternal(t, nil)
 	t.Parallel()
-	for file, p := range map[string]proxy{"nginx.conf": proxies()[0], "haproxy.cfg": proxies()[2]} {
-		t.Run(p.name, func(t *testing.T) {
-			limited := startLimitedProxy(t, p, file, map[string]string{" 2048": fmt.Sprint(" ", clientLimit)})
+	for _, test := range []struct {
+		proxy proxy
+		file  string
+		paths []string // that share the limit with /slow
+	}{
+		{proxies()[0], "nginx.conf", []string{"/", loginPage}},
+		{proxies()[2], "haproxy.cfg", []string{"/", loginPage}},
+		{proxies()[3], "traefik-site.yaml", []string{"/"}}, // each router counts separately
+	} {
+		t.Run(test.proxy.name, func(t *testing.T) {
+			limited := startLimitedProxy(t, test.proxy, test.file, map[string]string{" 2048": fmt.Sprint(" ", clientLimit)})
 			for range clientLimit {
 				l, err := httpConnFrom(t, limitedClient, limited.address)
 				if err != nil {
@@ -125,7 +134,7 @@ func TestForwardAuth_ProxiesLimitConcurrentRequests(t *testing.T) {
 				fmt.Fprint(l.conn, "GET /slow HTTP/1.1\r\nHost: localhost\r\n\r\n")
 			}
 			testutil.Eventually(t, "the requests to arrive", func() bool { return limited.held.Load() == clientLimit })
-			for _, path := range []string{"/", loginPage} {
+			for _, path := range test.paths {
 				if err := limited.expect(t, limitedClient, http.StatusTooManyRequests, path); err != nil {
 					t.Errorf("beyond the limit: %v", err)
 				}

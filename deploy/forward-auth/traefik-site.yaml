@@ -54,6 +54,12 @@ http:
       service: hydrastore
 
   middlewares:
+    # Limits for each client address, which traefik.yaml applies to every router of the site. Each router counts
+    # separately. Behind a CDN, or if thousands of users share an address, raise them.
+    limit-rate:
+      rateLimit: {average: 500, period: 1s, burst: 1000, sourceCriterion: &client {ipStrategy: {ipv6Subnet: 64}}}
+    limit-concurrency:
+      inFlightReq: {amount: 2048, sourceCriterion: *client} # the default criterion is the host, which all clients share
     # Remove identity headers sent by the client, with hyphens or underscores.
     strip-identity:
       headers:

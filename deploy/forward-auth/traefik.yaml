@@ -9,6 +9,7 @@ entryPoints:
   site:
     address: 127.0.0.1:8080
     transport: {respondingTimeouts: {readTimeout: 1h}} # the default aborts uploads after a minute
+    http: {middlewares: [limit-rate@file, limit-concurrency@file]}
   # Balances the checks over the ready nodes, because forwardAuth takes a single address.
   checks:
     address: 127.0.0.1:8081
