@@ -66,6 +66,26 @@ func TestDryRunUnlocked_ReachesCheckpointsOnlyWithoutTheLock(t *testing.T) {
 	}
 }
 
+func TestDryRunUnlocked_ReachesCheckpointsWhileItCutsSortedSet(t *testing.T) {
+	t.Parallel()
+	const members, perCommand = 200_000, 1000
+	a := newShop(t, fsm.Options{})
+	for first := 0; first < members; first += perCommand {
+		args := []string{"ranking"}
+		for i := range perCommand {
+			args = append(args, strconv.Itoa(first+i), strconv.Itoa(first+i))
+		}
+		a.done(operation("zadd", args...))
+	}
+	checkpoints := 0
+	options := fsm.LocalRunOptions{Key: keyOf(0), Checkpoint: func() { checkpoints++ }}
+	cut := operation("zremrangebyscore", "ranking", "0", strconv.Itoa(members/2))
+	d := a.m.DryRunUnlocked(t.Context(), options, transaction(0, cut))
+	if want := int(d.Work.Duration().Milliseconds()); d.Err != nil || checkpoints < want {
+		t.Errorf("got %d checkpoints and %v, want at least %d", checkpoints, d.Err, want)
+	}
+}
+
 // cheapThenScanningCommand returns a command with two transactions. The first increments "cheap". The second increments
 // "before" and "after" around a scan whose work grows with patternBytes. A read that sees only the first has run while
 // the second computed.

@@ -240,16 +240,20 @@ func (d dict[V]) removeAll(m Meter, names []string) (dict[V], []dictEntry[V], er
 	return d, removed, nil
 }
 
-// filter returns the entries that keep accepts, in the same order. It visits all entries.
-func (d dict[V]) filter(keep func(*dictEntry[V]) bool) dict[V] {
-	d.entries = d.entries.filter(func(e *dictEntry[V]) bool {
+// filter returns the entries that keep accepts, in the same order. It visits all entries, and charges for them.
+func (d dict[V]) filter(m Meter, keep func(*dictEntry[V]) bool) (dict[V], error) {
+	nameBytes := d.nameBytes
+	entries, err := d.entries.filter(m, func(e *dictEntry[V]) bool {
 		if keep(e) {
 			return true
 		}
-		d.nameBytes -= AllocSize(e.name)
+		nameBytes -= AllocSize(e.name)
 		return false
 	})
-	return d
+	if err != nil {
+		return d, err
+	}
+	return dict[V]{entries: entries, nameBytes: nameBytes}, nil
 }
 
 // readAll returns all entries, and charges for them.

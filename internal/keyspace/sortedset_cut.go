@@ -9,8 +9,9 @@ func (z sortedSet) removeSpan(m Meter, s indexSpan) (_ sortedSet, err error) {
 	rest := sortedSet{ranks: z.ranks.removeSpan(s)}
 	removal := Work(s.len())*(readCost+z.scores.findCost("")) + editCost(z.Len(), s.len())
 	rebuild := Work(rest.Len())*readCost + newDictCost(rest.Len(), 0)
+	filtering := Work(z.Len()) * filterCost
 	switch {
-	case min(removal, rebuild) > Work(z.Len())*filterCost && min(removal, rebuild) > z.filterCost(s):
+	case min(removal, rebuild) > filtering && min(removal, rebuild) > filtering+z.tieCost(s):
 		rest.scores, err = z.filterScores(m, s)
 	case removal < rebuild:
 		rest.scores, err = z.removeScores(m, s)
@@ -48,12 +49,12 @@ func (z sortedSet) rebuildScores(m Meter) (dict[float64], error) {
 // filterScores passes over the whole dict once. The scores tell which members lie in the range, so it reads a name only
 // where an end of the range separates members with equal scores.
 func (z sortedSet) filterScores(m Meter, s indexSpan) (dict[float64], error) {
-	if err := m.Charge(z.filterCost(s)); err != nil {
+	if err := m.Charge(z.tieCost(s)); err != nil {
 		return z.scores, err
 	}
 	first, last := z.ranks.at(s.start), z.ranks.at(s.end-1)
 	splitsFirst, splitsLast := z.tiesAt(s.start) > 0, z.tiesAt(s.end) > 0
-	return z.scores.filter(func(e *dictEntry[float64]) bool {
+	return z.scores.filter(m, func(e *dictEntry[float64]) bool {
 		switch {
 		case splitsFirst && e.value == first.score && e.name < first.name:
 			return true
@@ -61,12 +62,12 @@ func (z sortedSet) filterScores(m Meter, s indexSpan) (dict[float64], error) {
 			return true
 		}
 		return e.value < first.score || e.value > last.score
-	}), nil
+	})
 }
 
-func (z sortedSet) filterCost(s indexSpan) Work {
-	work := Work(z.Len()) * filterCost
-	work += Work(z.tiesAt(s.start)) * (levelCost + compareCost(len(z.ranks.at(s.start).name)))
+// tieCost returns the cost of the names that filterScores reads.
+func (z sortedSet) tieCost(s indexSpan) Work {
+	work := Work(z.tiesAt(s.start)) * (levelCost + compareCost(len(z.ranks.at(s.start).name)))
 	work += Work(z.tiesAt(s.end)) * (levelCost + compareCost(len(z.ranks.at(s.end-1).name)))
 	return work
 }

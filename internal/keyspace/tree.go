@@ -133,12 +133,16 @@ func (t *tree[T]) appendSpan(items []T, s indexSpan) []T {
 	return items
 }
 
-// walkLeaves calls visit with the items of each leaf, which it must not modify.
-func (t *tree[T]) walkLeaves(visit func([]T)) {
+// leaves iterates over the items of each leaf, which the caller must not modify.
+func (t *tree[T]) leaves() iter.Seq[[]T] {
+	return func(yield func([]T) bool) { t.walkLeaves(yield) }
+}
+
+func (t *tree[T]) walkLeaves(yield func([]T) bool) bool {
 	for _, child := range t.children {
-		child.walkLeaves(visit)
+		if !child.walkLeaves(yield) {
+			return false
+		}
 	}
-	if len(t.items) > 0 {
-		visit(t.items)
-	}
+	return len(t.items) == 0 || yield(t.items)
 }

@@ -86,11 +86,15 @@ func (t *tree[T]) editedItems(offset int, edits []edit[T]) []T {
 	return append(items, t.items[next:]...)
 }
 
-// filter returns a new tree of the items that keep accepts. It takes O(n).
-func (t *tree[T]) filter(keep func(*T) bool) *tree[T] {
+// filter returns a new tree of the items that keep accepts. It takes O(n), and charges filterCost for each item as it
+// goes, so that m can pause or end it.
+func (t *tree[T]) filter(m Meter, keep func(*T) bool) (*tree[T], error) {
 	var leaves []*tree[T]
 	kept := make([]T, 0, maxWidth)
-	t.walkLeaves(func(items []T) {
+	for items := range t.leaves() {
+		if err := m.Charge(Work(len(items)) * filterCost); err != nil {
+			return nil, err
+		}
 		for i := range items {
 			if !keep(&items[i]) {
 				continue
@@ -101,8 +105,8 @@ func (t *tree[T]) filter(keep func(*T) bool) *tree[T] {
 				kept = make([]T, 0, maxWidth)
 			}
 		}
-	})
-	return newRoot(appendLeaves(leaves, slices.Clone(kept)))
+	}
+	return newRoot(appendLeaves(leaves, slices.Clone(kept))), nil
 }
 
 // appendLeaves appends as few leaves as can hold the items. It takes ownership of the slice.

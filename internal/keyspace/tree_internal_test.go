@@ -46,7 +46,7 @@ func TestTree_EditsMatchSlice(t *testing.T) {
 		}
 		got, want = got.edit(edits...), append(next, want[done:]...)
 		if step%16 == 0 && got != nil {
-			got = got.filter(func(s *string) bool { return *s < "8" })
+			got, _ = got.filter(Unmetered{}, func(s *string) bool { return *s < "8" })
 			want = slices.DeleteFunc(want, func(s string) bool { return s >= "8" })
 		}
 		if got.len() != len(want) || !slices.Equal(got.slice(indexSpan{0, got.len()}), want) {
