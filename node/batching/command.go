@@ -22,7 +22,7 @@ type pendingCommand struct {
 	encoded  []byte
 	flow     Flow
 	work     time.Duration
-	arrival  time.Time
+	arrival  time.Time // see arrivalOf
 	deadline time.Time // zero = none
 	stage    atomic.Int32
 	done     chan commandResult // capacity 1
@@ -45,12 +45,39 @@ func (p *pendingCommand) complete(o commandResult) {
 	}
 }
 
-// isTooLate reports whether the command has waited for most of its time, and has less than needed left.
+// marginDivisor makes a command keep a tenth of the time that it has waited, about 0.4 s at most. Under overload, a
+// round trip can take many times as long as the previous one.
+const marginDivisor = 10
+
+// isTooLate reports whether the command has waited for most of its time, and has less than needed or its margin left.
 func (p *pendingCommand) isTooLate(now time.Time, needed time.Duration) bool {
 	if p.deadline.IsZero() || needed == 0 {
 		return false
 	}
-	return p.deadline.Sub(now) < min(needed, now.Sub(p.arrival))
+	waited := now.Sub(p.arrival)
+	return p.deadline.Sub(now) < min(max(needed, waited/marginDivisor), waited)
+}
+
+type requestTimeKey struct{}
+
+// requestTime is the period that a request may take.
+type requestTime struct{ start, deadline time.Time }
+
+// WithRequestTimeout is context.WithTimeout for a request that passes other queues before it submits a command. The
+// outbox counts the time in those as the command's wait.
+func WithRequestTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	deadline, _ := ctx.Deadline()
+	return context.WithValue(ctx, requestTimeKey{}, requestTime{start: time.Now(), deadline: deadline}), cancel
+}
+
+// arrivalOf returns when the wait of a new command began: now, unless the deadline is that of WithRequestTimeout.
+func arrivalOf(ctx context.Context) time.Time {
+	deadline, _ := ctx.Deadline()
+	if period, ok := ctx.Value(requestTimeKey{}).(requestTime); ok && period.deadline.Equal(deadline) {
+		return period.start
+	}
+	return time.Now()
 }
 
 // abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.
@@ -72,7 +99,8 @@ func (p *pendingCommand) resultAfterCancel(ctx context.Context) (*fsmpb.Result, 
 	poll := time.NewTicker(abandonGrace / 10)
 	defer poll.Stop()
 	for {
-		if p.stage.CompareAndSwap(stageQueued, stageWithdrawn) {
+		isRejected := len(p.done) > 0 // a command that the queue has rejected keeps its stage
+		if !isRejected && p.stage.CompareAndSwap(stageQueued, stageWithdrawn) {
 			return nil, 0, contract.ErrNoQuorum()
 		}
 		select {

@@ -2,8 +2,8 @@ package batching
 
 import (
 	"context"
+	"errors"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -67,7 +67,9 @@ func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Re
 	case out := <-p.done:
 		return out.result, out.index, out.err
 	case <-ctx.Done():
-		o.dequeue(item)
+		if backlogged := o.dequeue(item); backlogged && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return nil, 0, errTooManyWrites()
+		}
 		return p.resultAfterCancel(ctx)
 	}
 }
@@ -102,8 +104,8 @@ func (o *CommandOutbox) newPendingCommand(ctx context.Context, c *fsmpb.Command)
 		flow.Group = groupRemovals
 	}
 	return &pendingCommand{
-		encoded: encoded, flow: flow, work: declaredWork(ctx) + removalWork, arrival: time.Now(), deadline: deadline,
-		done: make(chan commandResult, 1),
+		encoded: encoded, flow: flow, work: declaredWork(ctx) + removalWork, arrival: arrivalOf(ctx),
+		deadline: deadline, done: make(chan commandResult, 1),
 	}, nil
 }
 
@@ -121,10 +123,12 @@ func (o *CommandOutbox) enqueue(ctx context.Context, p *pendingCommand) (*queued
 	return item, nil
 }
 
-func (o *CommandOutbox) dequeue(item *queuedCommand) {
+// dequeue removes a command from the queue, and reports whether it was still waiting there for a backlog.
+func (o *CommandOutbox) dequeue(item *queuedCommand) (backlogged bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.scheduler.remove(item)
+	removed := o.scheduler.remove(item)
+	return removed && o.scheduler.hasWaitedForBacklog(item.Value)
 }
 
 // startBatchesLocked starts batches while there are commands that may leave.

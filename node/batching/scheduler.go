@@ -26,6 +26,7 @@ type scheduler struct {
 	inFlight  map[string]groupFlight // by group; no zero values
 	held      map[string]bool        // groups whose commands stay queued; see CommandOutbox.Hold
 	roundTrip time.Duration          // of the latest batch; 0 = unknown
+	finished  time.Time              // when the latest batch ended; zero if it was interrupted
 }
 
 // groupFlight is a group's part of the batches in flight.
@@ -64,11 +65,19 @@ func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedComma
 	return s.queue.Push(path, cost, p)
 }
 
-// remove takes a command out of the queue, unless it has left it already.
-func (s *scheduler) remove(item *queuedCommand) {
-	if s.queue.Remove(item) {
+// remove takes a command out of the queue. It returns false if the command has left it already.
+func (s *scheduler) remove(item *queuedCommand) bool {
+	removed := s.queue.Remove(item)
+	if removed {
 		s.queued = s.queued.sub(item.Value.load())
 	}
+	return removed
+}
+
+// hasWaitedForBacklog reports whether the log has still served other commands in the second half of p's wait. If it
+// has not, p has waited for a quorum.
+func (s *scheduler) hasWaitedForBacklog(p *pendingCommand) bool {
+	return time.Since(s.finished) < time.Since(p.arrival)/2
 }
 
 func (s *scheduler) reject(item *queuedCommand) {
@@ -137,8 +146,10 @@ func (s *scheduler) finishBatch(b *Batch) {
 	if b.interrupted {
 		s.queue.ResetRate()
 		s.roundTrip = 0
+		s.finished = time.Time{}
 		return
 	}
 	s.queue.Finish(b.cost())
-	s.roundTrip = time.Since(b.started)
+	s.finished = time.Now()
+	s.roundTrip = s.finished.Sub(b.started)
 }

@@ -128,6 +128,70 @@ func TestOutbox_LateWritesAreNotSent(t *testing.T) {
 	})
 }
 
+// The log stalls just before the burst's deadline, for far longer than its last round trip.
+func TestOutbox_LateWritesLeaveMarginForStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		log := newSlowLog()
+		time.AfterFunc(4750*time.Millisecond, func() {
+			log.turn <- struct{}{}
+			time.Sleep(time.Second)
+			<-log.turn
+		})
+		got := offer(newOutbox(defaultLimits(), log.deliver), "shop", 10*time.Microsecond, 40*time.Millisecond)
+		if got.byCode[""] < 2000 || got.byCode[session.CodeOutcomeUnknown] > 0 {
+			t.Errorf("got %v, want at least 2,000 successes and no unknown outcome", got.byCode)
+		}
+		time.Sleep(2 * time.Second) // the stall ends
+	})
+}
+
+func TestOutbox_CountsWaitInEarlierQueues(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutbox(defaultLimits(), newSlowLog().deliver)
+		ofProtocol, cancelProtocol := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancelProtocol()
+		ctx, cancel := batching.WithRequestTimeout(ofProtocol, time.Minute)
+		defer cancel()
+		offer(o, "shop", 4800*time.Millisecond, 4800*time.Millisecond) // measures a round trip
+		if _, _, err := o.Submit(ctx, write("shop", 10)); session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("with 200 ms of 5 s left: got %v, want %q", err, session.CodeOverloaded)
+		}
+		<-ctx.Done()
+		for range 20 { // the rejection and the deadline are both ready
+			if _, _, err := o.Submit(ctx, write("shop", 10)); session.CodeOf(err) != session.CodeOverloaded {
+				t.Fatalf("without time left: got %v, want %q", err, session.CodeOverloaded)
+			}
+		}
+		renewed, cancelRenewed := context.WithTimeout(context.WithoutCancel(ctx), 300*time.Millisecond)
+		defer cancelRenewed()
+		if _, _, err := o.Submit(renewed, write("shop", 10)); err != nil {
+			t.Errorf("with a timeout of its own: %v", err)
+		}
+	})
+}
+
+// One write stays queued until its deadline, while the log serves another group for some time.
+func TestOutbox_TimeoutInQueueNamesItsCause(t *testing.T) {
+	t.Parallel()
+	for serving, want := range map[time.Duration]session.Code{
+		0:               session.CodeNoQuorum,
+		time.Second:     session.CodeNoQuorum,
+		5 * time.Second: session.CodeOverloaded,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o := newOutbox(defaultLimits(), newSlowLog().deliver)
+			defer o.Hold("shop")()
+			go offer(o, "blog", 100*time.Millisecond, serving)
+			if got := offer(o, "shop", time.Millisecond, time.Millisecond); got.byCode[want] != 1 {
+				t.Errorf("the log served for %v: got %v, want %q", serving, got.byCode, want)
+			}
+			time.Sleep(time.Second) // the other group finishes
+		})
+	}
+}
+
 func TestOutbox_FullQueueEvictsLargestFlow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -35,7 +35,7 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction
 	if len(pipeline) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.service.config.RequestTimeout)
+	ctx, cancel := batching.WithRequestTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
 	outcomes := c.execRetryingOnProfileChange(ctx, pipeline)
 	c.updateOwners(ctx, outcomes)
