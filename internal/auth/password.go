@@ -56,7 +56,8 @@ type Hasher struct {
 	params       Argon2Params
 	random       io.Reader
 	slots        chan struct{}
-	unknownSlots chan struct{} // taken before slots; see WithCaller
+	unknownSlots chan struct{}        // taken before slots; see WithCaller
+	newPasswords *fairqueue.Semaphore // taken before slots; see HashFor
 	waiting      atomic.Int64
 	maxWaiting   int64
 	decoy        string
@@ -99,6 +100,7 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		random:       c.Random,
 		slots:        make(chan struct{}, c.Concurrent),
 		unknownSlots: make(chan struct{}, max(1, c.Concurrent-1)),
+		newPasswords: fairqueue.NewSemaphore(max(2, c.Concurrent), "new passwords"),
 		maxWaiting:   int64(c.Waiting),
 		yield:        runtime.Gosched,
 		derive:       argon2.IDKey,
@@ -124,6 +126,18 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 		return "", err
 	}
 	return phcHash{h.params, salt, sum}.String(), nil
+}
+
+// HashFor is Hash for a request that the PasswordCheckQueue has not admitted. The requests of one principal get at most
+// half of the slots and wait in a queue of their own, so that no login waits for their backlog. Errors:
+// session.CodeOverloaded, or ctx's error.
+func (h *Hasher) HashFor(ctx context.Context, principal, password string) (string, error) {
+	release, err := h.newPasswords.Acquire(ctx, principal)
+	if err != nil {
+		return "", err
+	}
+	defer release()
+	return h.Hash(ctx, password)
 }
 
 // VerifyResult is the result of verifying a password.

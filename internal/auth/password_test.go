@@ -4,8 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/crypto/argon2"
 
@@ -158,6 +162,28 @@ func TestHasher_RejectsWhenOverloaded(t *testing.T) {
 	if rejected == 0 {
 		t.Error("no caller was rejected, although 40 competed for 3 slots")
 	}
+}
+
+// Each hash takes 40 ms of simulated time.
+func TestHashFor_BacklogDelaysNoLoginAndNoOtherPrincipal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const hashTime = 40 * time.Millisecond
+		h := newHasher(t, auth.HasherConfig{Params: cheap, Concurrent: 2})
+		h.BeforeHash(func() { time.Sleep(hashTime) })
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		for range 300 {
+			flood.Go(func() { _, _ = h.HashFor(t.Context(), "mallory", "new password") })
+		}
+		synctest.Wait()
+		began := time.Now()
+		_, verifyErr := h.Verify(t.Context(), "", "password")
+		_, hashErr := h.HashFor(t.Context(), "ada", "new password")
+		if err, took := errors.Join(verifyErr, hashErr), time.Since(began); err != nil || took > 3*hashTime {
+			t.Errorf("got %v after %v, want both hashes within %v", err, took, 3*hashTime)
+		}
+	})
 }
 
 func TestHasher_HonorsContext(t *testing.T) {

@@ -87,7 +87,8 @@ func (s *UserService) CheckSetupLink(ctx context.Context, link contract.SetupTok
 }
 
 // SetPasswordByLink sets a password with a link instead of a key. It revokes the user's non-permanent sessions, and
-// keeps the second factors. Errors: contract.ErrSetupLinkInvalid, CodeInvalid (the link stays valid).
+// keeps the second factors. Errors: contract.ErrSetupLinkInvalid, and CodeInvalid or CodeOverloaded, after
+// which the link stays valid.
 func (s *UserService) SetPasswordByLink(
 	ctx context.Context, c contract.Call, link contract.SetupToken, password string,
 ) error {
@@ -103,7 +104,7 @@ func (s *UserService) SetPasswordByLink(
 	if err := s.rules.ValidateForUser(link.User, password); err != nil {
 		return err
 	}
-	hash, err := s.hasher.Hash(ctx, password)
+	hash, err := s.hasher.HashFor(ctx, link.User, password)
 	if err != nil {
 		return contract.AsError("hash password", err)
 	}

@@ -135,7 +135,7 @@ func (s *UserService) putUser(
 		return session.UserResult{}, err
 	}
 	if ch.Password != nil {
-		hash, err := s.hasher.Hash(ctx, *ch.Password)
+		hash, err := s.hasher.HashFor(ctx, p.Session().User, *ch.Password)
 		if err != nil {
 			return session.UserResult{}, contract.AsError("hash password", err)
 		}
