@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,40 +19,40 @@ const (
 )
 
 // keyRateLimiter limits each user's delegations, hand-offs and rotations at this node. They cost the client nothing,
-// and each adds lines to the audit log, so one user could otherwise rotate its evidence away. It is a token bucket,
-// stored as the time at which it is full again. It is safe for concurrent use.
+// and each adds lines to the audit log, so one user could otherwise rotate its evidence away. It has a token bucket
+// for each share (access.ShareOf), stored as the time at which it is full again. It is safe for concurrent use.
 type keyRateLimiter struct {
 	now    func() time.Duration
 	logger *slog.Logger
 	log    loglimit.Limiter
 
 	mu         sync.Mutex
-	refilledAt map[string]time.Duration // by user
+	refilledAt map[string]time.Duration // by share
 	prunedAt   time.Duration
 }
 
-// take is takeForUser for the target's user. Calls by services and admins for another session are not counted.
+// take is takeForSession for the target. Calls by services and admins for another session are not counted.
 func (l *keyRateLimiter) take(t *access.Target) error {
 	if t.ServiceCaller() != nil {
 		return nil
 	}
-	return l.takeForUser(t.Session().User)
+	return l.takeForSession(t.Session())
 }
 
-// takeForUser counts a new key for a user, or returns CodeThrottled.
-func (l *keyRateLimiter) takeForUser(user string) error {
-	if l.allow(user) {
+// takeForSession counts a new key that a session requests, or returns CodeThrottled.
+func (l *keyRateLimiter) takeForSession(r *fsm.SessionRecord) error {
+	if l.allow(access.ShareOf(r)) {
 		return nil
 	}
 	l.log.Log(l.logger, slog.LevelWarn, "throttled", "throttled a user who requests new keys too often",
-		slog.String("user", user))
+		slog.String("user", r.User))
 	return &session.Error{
 		Code: session.CodeThrottled, RetryAfter: keyInterval,
 		Message: "this user has made too many delegations, hand-offs and key rotations; retry later",
 	}
 }
 
-func (l *keyRateLimiter) allow(user string) bool {
+func (l *keyRateLimiter) allow(share string) bool {
 	const pruneInterval = time.Minute
 	now := l.now()
 	l.mu.Lock()
@@ -60,10 +61,10 @@ func (l *keyRateLimiter) allow(user string) bool {
 		maps.DeleteFunc(l.refilledAt, func(_ string, at time.Duration) bool { return at <= now })
 		l.prunedAt = now
 	}
-	refilledAt := max(l.refilledAt[user], now) + keyInterval
+	refilledAt := max(l.refilledAt[share], now) + keyInterval
 	if refilledAt-now > keyBurst*keyInterval {
 		return false
 	}
-	l.refilledAt[user] = refilledAt
+	l.refilledAt[share] = refilledAt
 	return true
 }

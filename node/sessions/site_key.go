@@ -23,7 +23,7 @@ func (s *DelegationService) CreateSiteKey(
 	if err != nil {
 		return session.Key{}, err
 	}
-	if err := s.keyRate.takeForUser(p.Session().User); err != nil {
+	if err := s.keyRate.takeForSession(p.Session()); err != nil {
 		return session.Key{}, err
 	}
 	id, err := contract.NewID(s.random)

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -10,8 +9,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxUserRequests limits the requests of one kind that an ordinary user has in progress at a node; further ones wait. A
-// list of sessions or a page takes milliseconds to render, so thousands at once would hold up the whole node.
+// maxUserRequests limits the requests of one kind that an ordinary user has in progress at a node, in each share
+// (ShareOf); further ones wait. A list of sessions or a page takes milliseconds to render, so thousands at once would
+// hold up the whole node.
 const maxUserRequests = 2
 
 // takeRequestSlotEarly is takeRequestSlot for a key that local state knows. It precedes the read index, which would
@@ -34,7 +34,7 @@ func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRec
 		return nil
 	}
 	return contract.TakeRequestSlot(ctx, func(kind string) (func(), error) {
-		release, err := a.userRequests.Acquire(ctx, kind+" "+cmp.Or(caller.User, caller.ID.String()))
+		release, err := a.userRequests.Acquire(ctx, kind+" "+ShareOf(caller))
 		if err != nil {
 			a.core.CountShed(fsm.KeyOwner{Name: caller.User})
 			a.userRejections.Pause(ctx) // or a flood returns at once
