@@ -125,7 +125,11 @@ groups:
         expr: |
           max by (job, application, kind)
             (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded"})
-            > max by (job, application, kind) (max_over_time(hydrastore_application_incidents_total[5m] offset 15m))
+            > (
+              max by (job, application, kind) (max_over_time(hydrastore_application_incidents_total[5m] offset 15m))
+              # a series that is younger than that
+              or max by (job, application, kind) (min_over_time(hydrastore_application_incidents_total[15m]))
+            )
         labels: {severity: warning}
         annotations:
           summary: Commands of {{ $labels.application }} fail ({{ $labels.kind }}). Its library may hide that.

@@ -123,6 +123,18 @@ tests:
         eval_time: 80m
         exp_samples: [{labels: '{alertname="HydrastoreMemoryBudget"}', value: 1}]
 
+  - name: an application has earlier incidents when Prometheus starts, and another one after 5 minutes
+    interval: 1m
+    input_series:
+      - series: 'hydrastore_application_incidents_total{job="hydrastore", application="shop", kind="out_of_memory"}'
+        values: "5x4 6x30"
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m}
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="HydrastoreApplicationErrors"}', value: 1}]
+      - {expr: *firing, eval_time: 30m}
+
   - name: the reader of a node's output stalls after 20 minutes, for 5 minutes
     interval: 1m
     input_series:
