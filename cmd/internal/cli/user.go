@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -288,6 +289,10 @@ func (p *Program) userEnableDisableCommand(verb string, disabled bool, shortHelp
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Disabled: &disabled})
 		if err != nil {
 			return err
+		}
+		if slices.Contains(changed.Roles, session.RoleService) {
+			warnings = append(warnings, "its keys are revoked, and enabling it does not restore them; an application then "+
+				"needs a new one from hydrastore app key "+changed.Name)
 		}
 		if disabled {
 			defer r.printWarnings(warnings)

@@ -64,3 +64,16 @@ func TestAdminChange_AfterOldLoginSaysWhatToDo(t *testing.T) {
 	x.logIn()
 	x.must("user disable bob")
 }
+
+func TestUserDisable_WarnsThatApplicationLosesItsKey(t *testing.T) {
+	t.Parallel()
+	x := newTerminal(t)
+	x.logIn()
+	x.must("app add blog")
+	for user, wantWarning := range map[string]bool{"blog": true, "bob": false} {
+		_, stderr, code := x.run("user disable " + user)
+		if code != 0 || strings.Contains(stderr, "hydrastore app key") != wantWarning {
+			t.Errorf("%s: got the exit code %d and %q, want a warning: %v", user, code, stderr, wantWarning)
+		}
+	}
+}
