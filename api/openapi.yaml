@@ -3218,7 +3218,8 @@ components:
       type: object
       required:
         [cluster_id, node_id, leader_id, term, commit_index, applied_index, format_level, time, sessions, healthy,
-         failures_tolerated, phase, phase_since, memory_bytes, memory_budget_bytes, members]
+         failures_tolerated, phase, phase_since, memory_bytes, memory_budget_bytes, user_memory_bytes,
+         user_memory_budget_bytes, members]
       properties:
         cluster_id: {type: string}
         node_id: {type: string, description: The id of the receiving node.}
@@ -3238,6 +3239,14 @@ components:
           type: integer
           format: int64
           description: The limit of `memory_bytes`. 0 until a node has reported its memory.
+        user_memory_bytes:
+          type: integer
+          format: int64
+          description: The part of `memory_bytes` that users and the sessions of the HTTP API hold.
+        user_memory_budget_bytes:
+          type: integer
+          format: int64
+          description: The limit of `user_memory_bytes`, which is the part of the budget that applications leave.
         shed:
           type: array
           x-go-type-skip-optional-pointer: true

@@ -36,16 +36,22 @@ func (us *userTable) adjustApplicationBytes(slot userSlot, delta int64) {
 	}
 }
 
+// UserMemory returns the bytes that users and native sessions hold, and the part of the budget that the applications'
+// quotas leave for them. That part is 0 if there is no budget yet.
+func (m *Machine) UserMemory() (usedBytes, budgetBytes int64) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return stateOf(m).userMemory(nil)
+}
+
 // UserMemoryUsage returns the fraction of their part of the budget that users and native sessions hold, or 0 if there
 // is no budget yet. At 1, logins are rejected.
 func (m *Machine) UserMemoryUsage() float64 {
-	return withReadLock(m, func(s *state) float64 {
-		used, available := s.userMemory(nil)
-		if available == 0 {
-			return 0
-		}
-		return float64(used) / float64(available)
-	})
+	used, available := m.UserMemory()
+	if available == 0 {
+		return 0
+	}
+	return float64(used) / float64(available)
 }
 
 // userMemory returns the bytes of all data outside applications, and the part of the budget that the applications'
@@ -124,6 +130,12 @@ func (s *state) errQuotaTakesMemoryOfUsers() *session.Error {
 // errOutOfMemory rejects a write beyond the cluster's memory budget.
 func (s *state) errOutOfMemory() *session.Error {
 	return session.Errorf(session.CodeOutOfMemory,
-		"the cluster's memory budget is exhausted; an admin can revoke sessions, lower the quotas of applications, or %s",
-		s.budget.Smallest().Advice())
+		"the users' part of the cluster's memory budget is exhausted; an admin can revoke sessions, %s", s.memoryAdvice())
+}
+
+// memoryAdvice says how users get more memory. Lowering one application's quota does not help while another has an
+// equal share, which takes the rest.
+func (s *state) memoryAdvice() string {
+	return "give every application a lower, fixed quota (hydrastore app set --max-memory), or " +
+		s.budget.Smallest().Advice()
 }

@@ -117,6 +117,6 @@ func (s *state) checkPreferenceGrowth(r *sessionRec, bytes int) *session.Error {
 func (s *state) errServiceQuota(policy uint8) *session.Error {
 	return &session.Error{Code: session.CodeOutOfMemory, Message: fmt.Sprintf(
 		"the sessions that services have created under the policy %s fill their quota of the cluster's memory; "+
-			"an admin can revoke some of them, lower the quotas of applications, or %s",
-		s.policies.at(policy).Name, s.budget.Smallest().Advice())}
+			"an admin can revoke some of them, %s",
+		s.policies.at(policy).Name, s.memoryAdvice())}
 }

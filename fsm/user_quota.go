@@ -180,6 +180,7 @@ func (s *state) evictAfterGrowth(keep sessionSlot, growthKiB int64) {
 // errUserQuota rejects a write for which too few of the user's sessions can be evicted.
 func errUserQuota(quotaKiB int64) *session.Error {
 	return &session.Error{Code: session.CodeSessionLimit, Field: "max_user_bytes", Message: fmt.Sprintf(
-		"the user's sessions fill its quota of %d KiB; revoke some of them, or raise the quota with hydrastore limits set",
+		"the user's sessions fill its quota of %d KiB; revoke some of them, or raise the quota with "+
+			"hydrastore limits set --max-user-memory",
 		quotaKiB)}
 }

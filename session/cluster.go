@@ -23,6 +23,9 @@ type ClusterStatus struct {
 	// MemoryBytes is the size of the replicated data, as counted for memory limits. MemoryBudgetBytes is its limit; 0 =
 	// not determined yet.
 	MemoryBytes, MemoryBudgetBytes int64
+	// UserMemoryBytes is the part of MemoryBytes that users and the sessions of the HTTP API hold. UserMemoryBudgetBytes
+	// is its limit: the part of the budget that the applications' quotas leave.
+	UserMemoryBytes, UserMemoryBudgetBytes int64
 	// Shed names the applications and users that have overloaded the responding node in the last five minutes, at most
 	// ten, with the highest count first.
 	Shed []ShedRequests

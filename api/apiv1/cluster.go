@@ -13,6 +13,7 @@ func FromClusterStatus(s session.ClusterStatus) ClusterStatus {
 		AppliedIndex: s.Applied, FormatLevel: s.FormatLevel, Time: Timestamp(s.Time), Sessions: s.Sessions,
 		SessionsNode: s.SessionsOf, Healthy: s.Healthy, FailuresTolerated: s.Failures, Phase: s.Phase,
 		PhaseSince: Timestamp(s.PhaseSince), MemoryBytes: s.MemoryBytes, MemoryBudgetBytes: s.MemoryBudgetBytes,
+		UserMemoryBytes: s.UserMemoryBytes, UserMemoryBudgetBytes: s.UserMemoryBudgetBytes,
 		Members: mapSlice(s.Members, fromMember), Shed: mapSlice(s.Shed, fromShedRequests),
 	}
 }
@@ -24,6 +25,7 @@ func (m ClusterStatus) ToDomain() session.ClusterStatus {
 		Applied: m.AppliedIndex, FormatLevel: m.FormatLevel, Time: time.Time(m.Time), Sessions: m.Sessions,
 		SessionsOf: m.SessionsNode, Healthy: m.Healthy, Failures: m.FailuresTolerated, Phase: m.Phase,
 		PhaseSince: time.Time(m.PhaseSince), MemoryBytes: m.MemoryBytes, MemoryBudgetBytes: m.MemoryBudgetBytes,
+		UserMemoryBytes: m.UserMemoryBytes, UserMemoryBudgetBytes: m.UserMemoryBudgetBytes,
 		Members: mapSlice(m.Members, Member.toDomain),
 	}
 	for _, shed := range m.Shed {

@@ -420,6 +420,12 @@ type ClusterStatus struct {
 
 	// Time The replicated clock.
 	Time Timestamp `json:"time"`
+
+	// UserMemoryBudgetBytes The limit of `user_memory_bytes`, which is the part of the budget that applications leave.
+	UserMemoryBudgetBytes int64 `json:"user_memory_budget_bytes"`
+
+	// UserMemoryBytes The part of `memory_bytes` that users and the sessions of the HTTP API hold.
+	UserMemoryBytes int64 `json:"user_memory_bytes"`
 }
 
 // Consistency defines model for Consistency.

@@ -101,7 +101,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the memory for users is used. Logins will soon be rejected."
-          description: Give the smallest node more memory, lower the quotas of applications, or revoke sessions.
+          description: Give the smallest node more memory, give every application a lower, fixed quota, or revoke sessions.
 
       - alert: HydrastoreApplicationShare
         expr: sum by (job, application, quota) (increase(hydrastore_redis_quota_exceeded_total[5m])) > 0

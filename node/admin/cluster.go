@@ -58,6 +58,7 @@ func (s *ClusterService) ClusterStatus(ctx context.Context, c contract.Call) (se
 	status.Sessions = s.fsm.Stats().Sessions
 	status.MemoryBytes = s.fsm.MemoryBytes()
 	status.MemoryBudgetBytes = s.fsm.MinMemoryNode().BudgetBytes()
+	status.UserMemoryBytes, status.UserMemoryBudgetBytes = s.fsm.UserMemory()
 	status.Shed = s.core.ShedRequests()
 	status.SessionsOf = s.owner
 	status.Phase, status.PhaseSince = backup.MigrationPhaseOf(s.fsm.MigrationStatus())

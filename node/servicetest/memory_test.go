@@ -333,3 +333,19 @@ func TestPolicy_OnlyThoseForApplicationsMayLackATimeout(t *testing.T) {
 		t.Errorf("with an application: %v", err)
 	}
 }
+
+func TestClusterStatus_ShowsWhatApplicationsLeaveToUsers(t *testing.T) {
+	t.Parallel()
+	clock := newClock()
+	n := startNode(t, clock, func(c *node.Config) { c.Store, c.MemoryBytes = memory.New(clock.Wall), 1<<30 })
+	ready(t, clock, n)
+	usersHave := func(mib int64) bool {
+		status, err := n.ClusterStatus(t.Context(), byOperator)
+		return err == nil && status.UserMemoryBytes > 0 && status.UserMemoryBudgetBytes == mib<<20
+	}
+	testutil.Eventually(t, "the whole budget", func() bool { return usersHave(672) })
+	if _, err := n.CreateApplication(t.Context(), byOperator, session.Application{Name: "shop"}); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Eventually(t, "a sixteenth of the budget", func() bool { return usersHave(42) })
+}

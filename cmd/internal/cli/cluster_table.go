@@ -30,6 +30,10 @@ func clusterTable(s session.ClusterStatus) *table {
 	if s.MemoryBudgetBytes > 0 {
 		t.footer += "\nmemory budget: " + formatMemoryUsage(s.MemoryBytes, s.MemoryBudgetBytes) + " used"
 	}
+	if s.UserMemoryBudgetBytes < s.MemoryBudgetBytes {
+		t.footer += "\nmemory for users: " + formatMemoryUsage(s.UserMemoryBytes, s.UserMemoryBudgetBytes) +
+			" used; the rest of the budget is reserved for applications"
+	}
 	for _, shed := range s.Shed {
 		t.footer += "\n" + shedSummary(shed)
 	}
