@@ -1,7 +1,5 @@
 package fsm
 
-import "encoding/binary"
-
 // treapNode is a session's node in the treap of one user or client network.
 type treapNode struct {
 	left, right sessionSlot
@@ -13,8 +11,10 @@ type treapNode struct {
 
 // sessionTreap holds one owner's sessions ordered by (policy, class, last use, sequence number). The sessions of one
 // policy and class form a range whose size, least recently used session and oldest session are found in O(log n). It is
-// a treap with priorities taken from the random session ids, so its shape depends only on its content. A treap is
 // identified by its root's slot; 0 = empty.
+//
+// Clients know the session ids and choose the order of use, so the priorities are hashes with this node's secret seed.
+// The shape thus differs between replicas, and no result may depend on it.
 type sessionTreap struct {
 	sessions *sessionTable
 	kind     ownerKind
@@ -68,11 +68,15 @@ func (t sessionTreap) less(a, b sessionSlot) bool {
 // hasHigherPriority reports whether a has a higher treap priority than b.
 func (t sessionTreap) hasHigherPriority(a, b sessionSlot) bool {
 	x, y := t.sessions.at(a), t.sessions.at(b)
-	p, q := binary.LittleEndian.Uint32(x.id[8:]), binary.LittleEndian.Uint32(y.id[8:])
+	p, q := t.priority(x), t.priority(y)
 	if p != q {
 		return p > q
 	}
 	return x.seq < y.seq
+}
+
+func (t sessionTreap) priority(r *sessionRec) uint64 {
+	return t.sessions.env.Hasher.HashUntrusted(r.id[8:])
 }
 
 func (t sessionTreap) oldest(root sessionSlot) sessionSlot {

@@ -7,6 +7,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 )
 
 // treapFixture is a sessionTreap and a reference slice with the same sessions.
@@ -26,7 +29,7 @@ func newTreapFixture(t *testing.T, seed uint64, priorities uint32) *treapFixture
 	g := &treapFixture{
 		t:      t,
 		random: rand.New(rand.NewPCG(seed, 77)),
-		treap:  sessionTreap{sessions: &sessionTable{}, kind: ownerKind(seed) % ownerKinds},
+		treap:  sessionTreap{sessions: &sessionTable{env: &table.Env{Hasher: mem.Hasher(seed)}}, kind: ownerKind(seed) % ownerKinds},
 	}
 	for range 60 {
 		slot := g.treap.sessions.recs.Grow(0)
@@ -179,4 +182,47 @@ func TestTreap_MatchesSlice(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A client uses its sessions in the order of the priorities that they would have on a node whose seed it knows.
+func TestTreap_StaysBalancedUnlessSeedIsKnown(t *testing.T) {
+	t.Parallel()
+	const sessions, knownSeed = 1000, 1
+	heightWith := func(seed mem.Hasher) int {
+		env, random := &table.Env{Hasher: knownSeed}, rand.New(rand.NewPCG(1, 2))
+		treap := sessionTreap{sessions: &sessionTable{env: env}, kind: ofAddress}
+		var slots []sessionSlot
+		for range sessions {
+			slot := treap.sessions.recs.Grow(0)
+			treap.sessions.links.Grow(0)
+			binary.LittleEndian.PutUint64(treap.sessions.recs.At(slot).id[8:], random.Uint64())
+			slots = append(slots, slot)
+		}
+		slices.SortFunc(slots, func(a, b sessionSlot) int {
+			return cmp.Compare(treap.priority(treap.sessions.at(a)), treap.priority(treap.sessions.at(b)))
+		})
+		env.Hasher = seed
+		var root sessionSlot
+		for i, slot := range slots {
+			treap.sessions.recs.At(slot).lastUseMS = int64(i)
+			root = treap.insert(root, slot)
+		}
+		return treap.height(root)
+	}
+	if got := heightWith(knownSeed); got != sessions {
+		t.Errorf("with the known seed: got the height %d, want %d", got, sessions)
+	}
+	for seed := range mem.Hasher(20) {
+		if got := heightWith(knownSeed + 1 + seed); got > 40 {
+			t.Errorf("with the seed %d: got the height %d, want at most 40", knownSeed+1+seed, got)
+		}
+	}
+}
+
+func (t sessionTreap) height(root sessionSlot) int {
+	if root == 0 {
+		return 0
+	}
+	node := t.nodeCopy(root)
+	return 1 + max(t.height(node.left), t.height(node.right))
 }

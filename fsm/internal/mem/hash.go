@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// Hasher maps keys to hash table positions. Its seed makes them unpredictable for an attacker who picks user names or
-// addresses. No stored or replicated data depends on it.
+// Hasher maps keys to hash table positions and treap priorities. Its seed makes them unpredictable for an attacker who
+// picks user names, addresses or an order of use. No stored or replicated data depends on it.
 type Hasher uint64
 
 // Odd constants from the digits of the golden ratio and of sqrt(2).
