@@ -26,10 +26,11 @@ type treapFixture struct {
 // newTreapFixture creates sessions under three policies with few distinct last uses. Few priorities give unbalanced
 // treaps.
 func newTreapFixture(t *testing.T, seed uint64, priorities uint32) *treapFixture {
+	env := &table.Env{Hasher: mem.Hasher(seed)}
 	g := &treapFixture{
 		t:      t,
 		random: rand.New(rand.NewPCG(seed, 77)),
-		treap:  sessionTreap{sessions: &sessionTable{env: &table.Env{Hasher: mem.Hasher(seed)}}, kind: ownerKind(seed) % ownerKinds},
+		treap:  sessionTreap{sessions: &sessionTable{env: env}, kind: ownerKind(seed) % ownerKinds},
 	}
 	for range 60 {
 		slot := g.treap.sessions.recs.Grow(0)
