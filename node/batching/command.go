@@ -58,28 +58,6 @@ func (p *pendingCommand) isTooLate(now time.Time, needed time.Duration) bool {
 	return p.deadline.Sub(now) < min(max(needed, waited/marginDivisor), waited)
 }
 
-type requestTimeKey struct{}
-
-// requestTime is the period that a request may take.
-type requestTime struct{ start, deadline time.Time }
-
-// WithRequestTimeout is context.WithTimeout for a request that passes other queues before it submits a command. The
-// outbox counts the time in those as the command's wait.
-func WithRequestTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	deadline, _ := ctx.Deadline()
-	return context.WithValue(ctx, requestTimeKey{}, requestTime{start: time.Now(), deadline: deadline}), cancel
-}
-
-// arrivalOf returns when the wait of a new command began: now, unless the deadline is that of WithRequestTimeout.
-func arrivalOf(ctx context.Context) time.Time {
-	deadline, _ := ctx.Deadline()
-	if period, ok := ctx.Value(requestTimeKey{}).(requestTime); ok && period.deadline.Equal(deadline) {
-		return period.start
-	}
-	return time.Now()
-}
-
 // abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.
 const abandonGrace = 50 * time.Millisecond
 
