@@ -235,3 +235,43 @@ func TestOverwriteWork_MatchesApply(t *testing.T) {
 		}
 	}
 }
+
+// A copy of a large value is cheap, but needs the room of hundreds of keys.
+func TestTransact_EvictionsCountTowardsDeclaredWork(t *testing.T) {
+	t.Parallel()
+	const smallKeys, declared, oneEviction = 1000, 50_000, 6000
+	l := newLog(t, fsm.Options{})
+	settings := application("shop", 0)
+	settings.Settings.MaxMemoryBytes = 400 << 10
+	settings.Settings.Eviction = string(session.EvictVolatileTTL)
+	l.must(putApplication(settings))
+	a := &shop{log: l, name: "shop", ids: 100}
+	a.done(operation("set", "large", strings.Repeat("x", 100<<10)))
+	for i := range smallKeys {
+		a.done(operation("set", strconv.Itoa(i), "1", "px", "60000"))
+	}
+	keys := func() int64 { return a.dryRun(operation("dbsize")).Replies[0].Int }
+	before := keys()
+	copyWithin := func(maxWork uint64) *fsm.ApplyResult {
+		command := ofShop(operation("copy", "large", "copy"), 0)
+		command.GetTransact().MaxWork = maxWork
+		a.index++
+		applied, err := a.m.Apply(a.index, term, encode(t, a.clock, command))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return applied
+	}
+
+	applied := copyWithin(declared)
+	if got := applied.Batches[0].Results[0].GetTransact(); !got.NeedsMoreWork || keys() != before {
+		t.Errorf("within %d units: got %v and %d of %d keys, want nothing done", declared, got, keys(), before)
+	}
+	if applied.Work > declared+oneEviction {
+		t.Errorf("spent %d units, want about %d at most", applied.Work, declared)
+	}
+	applied = copyWithin(uint64(fsm.MaxWork))
+	if got := applied.Batches[0].Results[0].GetTransact(); len(got.Outcomes) != 1 || keys() > before-100 {
+		t.Errorf("within the maximum: got %v and %d of %d keys, want evictions", got, keys(), before)
+	}
+}

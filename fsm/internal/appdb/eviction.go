@@ -21,7 +21,8 @@ const (
 // evictionPlan selects the keys that make room for a transaction. It changes nothing until carryOut, so that a
 // transaction for which too little can be evicted costs no key.
 type evictionPlan struct {
-	o *overlay
+	o       *overlay
+	maxWork keyspace.Work // of o.evictionWork
 
 	probationary, reused segmentCursor
 	sessions             []SessionRef
@@ -67,7 +68,7 @@ func (c *segmentCursor) pop() (seq uint64) {
 
 // newEvictionPlan returns an empty plan whose candidates are the keys that the application's setting allows to evict.
 func (o *overlay) newEvictionPlan() *evictionPlan {
-	p := &evictionPlan{o: o}
+	p := &evictionPlan{o: o, maxWork: o.evictionLimit()}
 	if o.mayEvictSessions() {
 		p.probationary = newSegmentCursor(o.app.anonymous.probationary)
 		p.reused = newSegmentCursor(o.app.anonymous.reused)
@@ -79,6 +80,20 @@ func (o *overlay) newEvictionPlan() *evictionPlan {
 	}
 	return p
 }
+
+// evictionLimit returns the work that the transaction may spend on evictions. Unless its command has declared the
+// maximum, that is what the transaction has left, because the log's queues trust the declared work.
+func (o *overlay) evictionLimit() keyspace.Work {
+	if o.maxWork == MaxWorkOf(o.tx) {
+		return maxEvictionWork
+	}
+	return min(o.maxWork-o.work, maxEvictionWork)
+}
+
+func (p *evictionPlan) hasWorkLeft() bool { return p.o.evictionWork <= p.maxWork }
+
+// needsMoreWork reports whether the plan has exceeded a limit that its command could raise.
+func (p *evictionPlan) needsMoreWork() bool { return !p.hasWorkLeft() && p.maxWork < maxEvictionWork }
 
 // mayEvictSessions reports whether the application's sessions without a user may be evicted, which requires that they
 // are known to be anonymous.
@@ -129,7 +144,7 @@ func (p *evictionPlan) addAny() bool {
 // addSession adds the next anonymous session, or returns false.
 func (p *evictionPlan) addSession() bool {
 	o := p.o
-	for p.probationary.left+p.reused.left > 0 && o.evictionWork <= maxEvictionWork {
+	for p.probationary.left+p.reused.left > 0 && p.hasWorkLeft() {
 		s := o.t.sessions.BySeq(p.nextSegment().pop())
 		if !o.protectsKey(o.t.idOf(s)) {
 			o.evictionWork += sessionCommitCost
@@ -157,7 +172,7 @@ func (p *evictionPlan) nextSegment() *segmentCursor {
 // addVolatileKey adds the plain key that expires next, or returns false.
 func (p *evictionPlan) addVolatileKey() bool {
 	o := p.o
-	for o.evictionWork <= maxEvictionWork {
+	for p.hasWorkLeft() {
 		var next volatileKey
 		for db, it := range p.volatile {
 			if it != nil && (next.item == nil || it.ExpireAt < next.item.ExpireAt) {

@@ -208,11 +208,15 @@ func (o *overlay) reserveMemory() error {
 	}
 	p := o.newEvictionPlan()
 	p.addVolatileKeys(plain.wanted)
-	if p.keyBytes < plain.needed {
-		return ErrPlainKeysOutOfMemory
+	if p.keyBytes >= plain.needed {
+		p.addAnyKeys(total.wanted)
 	}
-	p.addAnyKeys(total.wanted)
-	if p.freedBytes() < total.needed {
+	switch {
+	case p.needsMoreWork():
+		return ErrTooMuchWork
+	case p.keyBytes < plain.needed:
+		return ErrPlainKeysOutOfMemory
+	case p.freedBytes() < total.needed:
 		return ErrOutOfMemory
 	}
 	p.carryOut()
