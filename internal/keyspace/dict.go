@@ -2,10 +2,13 @@ package keyspace
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"hash/fnv"
 	"iter"
 	"slices"
 	"strings"
+	"unsafe"
 )
 
 // maxSmall is the largest dict that keeps insertion order. It is the default of hash-max-listpack-entries and
@@ -26,12 +29,21 @@ type dictEntry[V any] struct {
 	name  string
 }
 
+// maxShortNameBytes is the longest name whose comparison takes no longer than linearStepCost.
+const maxShortNameBytes = 64
+
 // hashName returns 53 bits, since JavaScript and Lua clients keep cursors in doubles. The hash needs no secret seed:
-// collisions do not slow down a sorted tree.
+// collisions do not slow down a sorted tree. But a small dict compares a name with every colliding one, and a client
+// can construct any number of FNV collisions. So long names have a cryptographic hash.
 func hashName(name string) uint64 {
+	const mask = 1<<53 - 1
+	if len(name) > maxShortNameBytes {
+		sum := sha256.Sum256(unsafe.Slice(unsafe.StringData(name), len(name))) // a conversion would copy it
+		return binary.BigEndian.Uint64(sum[:]) & mask
+	}
 	h := fnv.New64a()
 	h.Write([]byte(name))
-	return h.Sum64() & (1<<53 - 1)
+	return h.Sum64() & mask
 }
 
 func (e dictEntry[V]) compare(other dictEntry[V]) int {
