@@ -19,10 +19,13 @@ const (
 	workPerRemoval = 10 * time.Microsecond
 	// ordinaryRemovals need no estimate. They suffice for the logout of a browser that has visited two sites.
 	ordinaryRemovals = 3
+	// countersPerRemoval counters of the login throttle are scanned in the time of one removal.
+	countersPerRemoval = 250
 )
 
 // RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are
-// few. It omits Redis transactions, and the evictions of commands other than logins and delegations.
+// few. It includes the scan for the throttle's counters that an unlock removes. It omits Redis transactions, and the
+// evictions of commands other than logins and delegations.
 func (m *Machine) RemovalWork(c *fsmpb.Command) time.Duration {
 	if c.GetTransact() != nil {
 		return 0
@@ -55,6 +58,8 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 		for _, id := range c.GetIds() {
 			removals += s.sessions.removalsByID(id)
 		}
+	case *fsmpb.ResetAttempts:
+		removals = s.throttle.CounterCount() / countersPerRemoval
 	case *fsmpb.RevokeIdentity:
 		removals = s.sessions.removalsByIdentity(revokedIdentity(c))
 	case *fsmpb.CreateSession:

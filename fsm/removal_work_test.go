@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -184,4 +185,19 @@ func BenchmarkRevokeSessions(b *testing.B) {
 		l.must(revocation)
 	}
 	b.ReportMetric(float64(declared.Nanoseconds()), "declared-ns/op")
+}
+
+func TestRemovalWork_CountsScanOfThrottleCounters(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	unlock := &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{
+		ResetAttempts: &fsmpb.ResetAttempts{User: "ann", UserHash: 1, Caller: system()},
+	}}
+	l.mustWithRemovalWork(unlock, 0)
+	for i := range 1000 { // at least two counters each
+		l.must(try(fmt.Sprintf("10.%d.%d.1", i/250, i%250), uint32(i)))
+	}
+	if got, want := l.m.RemovalWork(unlock), 80*time.Microsecond; got < want {
+		t.Errorf("got %v, want at least %v", got, want)
+	}
 }

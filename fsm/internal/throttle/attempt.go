@@ -161,7 +161,7 @@ func (t *Table) ResetAddress(address []byte) uint64 {
 }
 
 // reset removes the matching counters of all services and of the direct clients. It scans at most
-// contract.MaxAttemptCounters, which takes a millisecond.
+// contract.MaxAttemptCounters, which takes some milliseconds.
 func (t *Table) reset(match func(key) bool) (removed uint64) {
 	t.counters.DeleteFunc(func(counter *ttlmap.Entry[uint64]) bool {
 		if !match(decodeKey(counter.Key).withoutService()) {
