@@ -56,6 +56,8 @@ type txState struct {
 	scriptTime   int64 // Unix microseconds that opTime has returned; 0 = it has not run
 
 	operationState
+
+	encodedBytes int // of tx; 0 = not computed yet
 }
 
 // operationState describes the running operation.

@@ -96,7 +96,10 @@ func (o *overlay) countOverwrittenElements(k *txKey) {
 	if d == nil || d.keys[k.hash] == 0 {
 		return
 	}
-	retained := min(d.keys[k.hash], int64(o.tx.SizeVT()+o.memoryBytes))
+	if o.encodedBytes == 0 { // SizeVT visits all operations
+		o.encodedBytes = o.tx.SizeVT()
+	}
+	retained := min(d.keys[k.hash], int64(o.encodedBytes+o.memoryBytes))
 	d.keys[k.hash] -= retained
 	o.t.retention.retain(d, retained)
 }
