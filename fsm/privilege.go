@@ -26,11 +26,12 @@ func (s *state) isPrivilegedUser(user userSlot) bool {
 	if isPrivileged(s.users.at(user).roles) {
 		return true
 	}
-	if name := string(s.users.name(user)); username.IsAppUser(name) || username.IsAnonymousOwner(name) {
+	if username.IsAnonymousOwner(string(s.users.name(user))) {
 		return false // there can be any number of sessions, and none has a role
 	}
-	for slot := range s.activeSessionsOf(user) {
-		if s.isPrivilegedSession(slot) {
+	isActiveAndPrivileged := func(slot sessionSlot) bool { return s.isActive(slot) && s.isPrivilegedSession(slot) }
+	for _, root := range s.users.links.At(user).roots {
+		if s.sessions.treap(ofUser).containsNative(root, isActiveAndPrivileged) {
 			return true
 		}
 	}

@@ -108,6 +108,19 @@ func (t sessionTreap) oldestNativeAfter(root sessionSlot, seq uint64) sessionSlo
 	return found
 }
 
+// containsNative reports whether a session that belongs to no application satisfies f. It takes O(log n) for each such
+// session, however many others there are.
+func (t sessionTreap) containsNative(root sessionSlot, f func(sessionSlot) bool) bool {
+	if t.oldestNative(root) == 0 {
+		return false
+	}
+	if t.sessions.ifNative(root) != 0 && f(root) {
+		return true
+	}
+	k := t.nodeCopy(root)
+	return t.containsNative(k.left, f) || t.containsNative(k.right, f)
+}
+
 // updateAggregates recomputes the subtree aggregates of node n.
 func (t sessionTreap) updateAggregates(n sessionSlot) sessionSlot {
 	k := t.mutableNode(n)

@@ -151,6 +151,19 @@ func (g *treapFixture) check(step string) {
 	later := slices.DeleteFunc(all, func(slot sessionSlot) bool {
 		return g.rec(slot).belongsToApplication() || g.rec(slot).seq <= seq
 	})
+	visited := map[sessionSlot]bool{}
+	g.treap.containsNative(g.root, func(slot sessionSlot) bool {
+		visited[slot] = true
+		return false
+	})
+	for _, slot := range g.in {
+		isNative := !g.rec(slot).belongsToApplication()
+		isFound := g.treap.containsNative(g.root, func(other sessionSlot) bool { return other == slot })
+		if visited[slot] != isNative || isFound != isNative {
+			g.t.Fatalf("%s: containsNative has visited %d: %v, and found it: %v; want %v", step, slot, visited[slot], isFound,
+				isNative)
+		}
+	}
 	if got, want := g.treap.oldestNativeAfter(g.root, seq), g.oldest(later); got != want {
 		g.t.Fatalf("%s: the oldest native session after %d is %d, want %d", step, seq, got, want)
 	}
