@@ -9,7 +9,8 @@ import (
 func TestHashName_CollisionsDoNotExtendToLongNames(t *testing.T) {
 	t.Parallel()
 	const a, b = "\x5c\x74\x7f\x41\xf5\x31\x00\x69", "\xb3\x36\xca\xc9\x7b\x2f\x00\xf9"
-	for length, wantCollision := range map[int]bool{maxShortNameBytes: true, maxShortNameBytes + 1: false, 1 << 16: false} {
+	collides := map[int]bool{maxShortNameBytes: true, maxShortNameBytes + 1: false, 1 << 16: false}
+	for length, wantCollision := range collides {
 		suffix := strings.Repeat("x", length-len(a))
 		if got := hashName(a+suffix) == hashName(b+suffix); got != wantCollision {
 			t.Errorf("names of %d bytes: got a collision: %v, want %v", length, got, wantCollision)
