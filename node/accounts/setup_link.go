@@ -87,8 +87,8 @@ func (s *UserService) CheckSetupLink(ctx context.Context, link contract.SetupTok
 }
 
 // SetPasswordByLink sets a password with a link instead of a key. It revokes the user's non-permanent sessions, and
-// keeps the second factors. Errors: contract.ErrSetupLinkInvalid, and CodeInvalid or CodeOverloaded, after
-// which the link stays valid.
+// keeps the second factors. Errors: contract.ErrSetupLinkInvalid, CodeInvalid, CodeOverloaded. After the last two, the
+// link stays valid.
 func (s *UserService) SetPasswordByLink(
 	ctx context.Context, c contract.Call, link contract.SetupToken, password string,
 ) error {

@@ -45,8 +45,8 @@ func (p *pendingCommand) complete(o commandResult) {
 	}
 }
 
-// marginDivisor makes a command keep a tenth of the time that it has waited, about 0.4 s at most. Under overload, a
-// round trip can take many times as long as the previous one.
+// marginDivisor makes a command keep a tenth of the time that it has waited: about 0.4 s with the default request
+// timeout. Under overload, a round trip can take many times as long as the previous one.
 const marginDivisor = 10
 
 // isTooLate reports whether the command has waited for most of its time, and has less than needed or its margin left.
