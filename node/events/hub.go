@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,6 +28,7 @@ type Hub struct {
 	generation    uint64 // the state machine's restore generation; owned by the apply goroutine
 	slots         *streamSlots
 	snapshotSlots *fairqueue.Semaphore // for subscribers that are receiving a snapshot, by user
+	decodeSlots   *fairqueue.Semaphore // see subscriber.decodeNextBatch
 }
 
 // Config configures a Hub. All fields are required.
@@ -47,6 +49,7 @@ func NewHub(c Config) *Hub {
 		buffer:        New(c.BufferBytes),
 		slots:         newStreamSlots(c.MaxSubscribers),
 		snapshotSlots: fairqueue.NewSemaphore(maxSnapshotStreams, "snapshots for subscribers"),
+		decodeSlots:   fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams").WithTimeSlices(),
 	}
 	h.OnRestore()
 	return h

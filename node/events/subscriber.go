@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -70,36 +71,49 @@ func (s *subscriber) Next(ctx context.Context) (session.EventBatch, error) {
 		if err := s.authorize(ctx); err != nil {
 			return session.EventBatch{}, err
 		}
-		if s.snapshot != nil {
-			return s.nextSnapshotBatch()
-		}
-		if !s.readySent {
-			return s.readyEvent(), nil
-		}
-		batch, more, err := s.readEvents()
+		batch, more, err := s.decodeNextBatch(ctx)
 		if err != nil || len(batch.Events) > 0 || !batch.At.IsZero() {
 			return batch, err
 		}
-		if more == nil {
-			continue // no event was visible to this subscriber
+		if more != nil { // otherwise no event of the batch was visible to this subscriber
+			s.awaitEvents(ctx, more)
 		}
-		if err := s.awaitEvents(ctx, more); err != nil {
-			return session.EventBatch{}, err
+		if ctx.Err() != nil {
+			return session.EventBatch{}, contract.AsError("wait for events", ctx.Err())
 		}
 	}
 }
 
-// awaitEvents returns when there are new events or a heartbeat is due.
-func (s *subscriber) awaitEvents(ctx context.Context, more <-chan struct{}) error {
+// decodeNextBatch returns the visible part of the next batch, which may be empty. more is set if there was nothing to
+// read, and is closed when there is.
+//
+// A subscriber that sees none of the events never waits for its client. So all streams share half of the processors
+// here, and their users take turns.
+func (s *subscriber) decodeNextBatch(ctx context.Context) (_ session.EventBatch, more <-chan struct{}, _ error) {
+	release, err := s.hub.decodeSlots.AcquireAsMember(ctx, "streams", s.user)
+	if err != nil {
+		return session.EventBatch{}, nil, contract.AsError("wait for events", cmp.Or(ctx.Err(), err))
+	}
+	defer release()
+	switch {
+	case s.snapshot != nil:
+		batch, err := s.nextSnapshotBatch()
+		return batch, nil, err
+	case !s.readySent:
+		return s.readyEvent(), nil, nil
+	}
+	return s.readEvents()
+}
+
+// awaitEvents returns when there are new events, a heartbeat is due, or ctx is done.
+func (s *subscriber) awaitEvents(ctx context.Context, more <-chan struct{}) {
 	pause := time.NewTimer(max(time.Until(s.nextHeartbeat), core.FreshnessPoll))
 	defer pause.Stop()
 	select {
 	case <-more:
 	case <-pause.C:
 	case <-ctx.Done():
-		return contract.AsError("wait for events", ctx.Err())
 	}
-	return nil
 }
 
 // readEvents returns the reader's next events. If a heartbeat is due and the node's data is fresh, it adds the stream's
