@@ -24,8 +24,8 @@ const (
 )
 
 // RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are
-// few. It includes the scan for the throttle's counters that an unlock removes. It omits Redis transactions, and the
-// evictions of commands other than logins and delegations.
+// few. It includes the scan for the throttle's counters that an unlock or a new password removes. It omits Redis
+// transactions, and the evictions of commands other than logins and delegations.
 func (m *Machine) RemovalWork(c *fsmpb.Command) time.Duration {
 	if c.GetTransact() != nil {
 		return 0
@@ -58,8 +58,12 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 		for _, id := range c.GetIds() {
 			removals += s.sessions.removalsByID(id)
 		}
-	case *fsmpb.ResetAttempts:
-		removals = s.throttle.CounterCount() / countersPerRemoval
+	case *fsmpb.ResetAttempts, *fsmpb.SetPasswordByLink:
+		removals = s.throttleScanAsRemovals()
+	case *fsmpb.PutUser:
+		if c != nil && c.ResetAttempts != nil {
+			removals = s.throttleScanAsRemovals()
+		}
 	case *fsmpb.RevokeIdentity:
 		removals = s.sessions.removalsByIdentity(revokedIdentity(c))
 	case *fsmpb.CreateSession:
@@ -75,6 +79,8 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 	}
 	return removals
 }
+
+func (s *state) throttleScanAsRemovals() int { return s.throttle.CounterCount() / countersPerRemoval }
 
 // removalsWith returns the number of sessions that end with the one in slot, which may be 0.
 func (ss *sessionTable) removalsWith(slot sessionSlot) int {

@@ -197,7 +197,16 @@ func TestRemovalWork_CountsScanOfThrottleCounters(t *testing.T) {
 	for i := range 1000 { // at least two counters each
 		l.must(try(fmt.Sprintf("10.%d.%d.1", i/250, i%250), uint32(i)))
 	}
-	if got, want := l.m.RemovalWork(unlock), 80*time.Microsecond; got < want {
-		t.Errorf("got %v, want at least %v", got, want)
+	for _, c := range []*fsmpb.Command{
+		unlock,
+		{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{Name: "ann", ResetAttempts: new(uint32(1))}}},
+		{Kind: &fsmpb.Command_SetPasswordByLink{SetPasswordByLink: &fsmpb.SetPasswordByLink{User: "ann", UserHash: 1}}},
+	} {
+		if got, want := l.m.RemovalWork(c), 80*time.Microsecond; got < want {
+			t.Errorf("%v: got %v, want at least %v", c, got, want)
+		}
+	}
+	if got := l.m.RemovalWork(&fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{}}}); got != 0 {
+		t.Errorf("a change without a reset: got %v, want 0", got)
 	}
 }
