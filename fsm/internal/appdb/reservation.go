@@ -2,6 +2,7 @@ package appdb
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
@@ -50,19 +51,27 @@ func (o *overlay) accessedKeys() keySet {
 	return set
 }
 
-func (s keySet) conflicts(other keySet) bool {
-	if len(s) == 0 || len(other) == 0 {
+// sortedMembers returns the members in ascending order.
+func (s keySet) sortedMembers() (members []uint32) {
+	for member := range slices.Chunk(s[1:], keySetMemberBytes) {
+		members = append(members, binary.BigEndian.Uint32(member))
+	}
+	slices.Sort(members)
+	return members
+}
+
+// conflicts takes the sortedMembers of s. A comparison of all pairs would take ten times the work of a write.
+func (s keySet) conflicts(sorted []uint32, other keySet) bool {
+	if len(other) == 0 {
 		return false
 	}
 	flags := s[0] | other[0]
 	if flags&ofScript == 0 {
 		return false
 	}
-	for mine := range slices.Chunk(s[1:], keySetMemberBytes) {
-		for theirs := range slices.Chunk(other[1:], keySetMemberBytes) {
-			if string(mine) == string(theirs) {
-				return true
-			}
+	for member := range slices.Chunk(other[1:], keySetMemberBytes) {
+		if _, found := slices.BinarySearch(sorted, binary.BigEndian.Uint32(member)); found {
+			return true
 		}
 	}
 	return flags&allKeys != 0
@@ -82,18 +91,23 @@ func (o *overlay) mustYield(ticket uint64) bool {
 	}
 	keys, reservations := o.accessedKeys(), &o.app.databases[reservationDatabase]
 	// It is too late to reject the transaction, and the bounds of reservations limit this work.
-	o.work += keyspace.Work(reservations.Bytes) * keyspace.Work(1+len(keys)/keySetMemberBytes)
+	searchSteps := bits.Len(uint(len(keys) / keySetMemberBytes))
+	o.work += keyspace.Work(reservations.Bytes) * keyspace.Work(max(1, searchSteps))
 	return o.t.hasEarlierReservation(o.app, keys, ticket)
 }
 
 // hasEarlierReservation reports whether keys conflict with a reservation that is ahead of ticket in the queue. Ticket 0
 // is behind all reservations.
 func (t *Table) hasEarlierReservation(a *Application, keys keySet, ticket uint64) bool {
+	if len(keys) == 0 {
+		return false
+	}
+	sorted := keys.sortedMembers()
 	for it := range a.databases[reservationDatabase].All() {
 		if ticket != 0 && binary.BigEndian.Uint64(it.Hash[:]) >= ticket {
 			break
 		}
-		if !it.Expired(t.env.ClockMS) && keys.conflicts(keySet(stringValue(it))) {
+		if !it.Expired(t.env.ClockMS) && keys.conflicts(sorted, keySet(stringValue(it))) {
 			return true
 		}
 	}
