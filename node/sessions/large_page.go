@@ -24,14 +24,16 @@ func newLargePageSlots() *fairqueue.Semaphore {
 	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "long lists")
 }
 
-// scanPage is scan.Page, but waits for a slot first if the page is large. Errors: CodeOverloaded.
+// scanPage is scan.Page, but waits for a slot first if the page is large, or needs more than one step of the scan: a
+// filter or cursor can make it examine all sessions. Errors: CodeOverloaded.
 func (s *ListService) scanPage(
 	ctx context.Context, caller *fsm.SessionRecord, r scan.PageRequest,
 ) (fsm.SessionPage, error) {
 	probe := r
 	probe.Limit = min(r.Limit, smallPageSessions+1)
+	probe.OneStep = r.Filter.UserPrefix == "" // a search has a slot already, and would scan the users twice
 	page := scan.Page(ctx, s.fsm, probe)
-	isWhole := page.Done || probe.Limit == r.Limit || ctx.Err() != nil
+	isWhole := page.Done || len(page.Items) == r.Limit || ctx.Err() != nil
 	if isWhole && isSmallPage(page.Items) {
 		return page, nil
 	}

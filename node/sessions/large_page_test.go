@@ -5,7 +5,9 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -45,5 +47,32 @@ func TestLargePages_AreEncodedInTurn(t *testing.T) {
 		list(10, "")
 		last.EndEncoding()
 		list(100, "")
+	})
+}
+
+func TestLongScans_NeedSlotOfLargePage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		admin := contract.Call{Key: s.AddUser(t, "root", "a long enough password", session.RoleAdmin)}
+		s.Populate(t, 2*fsm.MaxScan)
+		list := func(f session.Filter, want session.Code) *contract.RequestSlot {
+			t.Helper()
+			ctx, slot := contract.WithRequestSlot(t.Context(), "GET")
+			got, err := s.ListSessions(ctx, admin, f, session.PageRequest{Limit: 10})
+			if session.CodeOf(err) != want || got.NextCursor != "" {
+				t.Errorf("%+v: got the cursor %q and %v, want the last page or %q", f, got.NextCursor, err, want)
+			}
+			return slot
+		}
+		matchesNone := session.Filter{IdleLongerThan: time.Hour}
+		var last *contract.RequestSlot
+		for range (max(1, runtime.GOMAXPROCS(0)/2) + 1) / 2 { // one caller gets half of the node's slots
+			last = list(matchesNone, "")
+		}
+		list(matchesNone, session.CodeOverloaded)
+		list(session.Filter{User: "root"}, "")
+		last.EndEncoding()
+		list(matchesNone, "")
 	})
 }
