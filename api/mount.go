@@ -107,6 +107,7 @@ func (rt *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 		ID:   c.Response().Header().Get(httpx.HeaderRequestID),
 		Call: call, Cookie: rt.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
 		SetupError: rt.server.setupError(r), Redis: rt.rest.RedisEndpoint(r),
+		ReserveMemory: func(bytes int) error { return httpx.ReserveMemory(r, bytes) },
 	})
 	if err != nil {
 		return err

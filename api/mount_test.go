@@ -228,3 +228,25 @@ func TestProtocol_Validated(t *testing.T) {
 		}
 	}
 }
+
+func TestProtocol_ReservesMemoryUntilRequestEnds(t *testing.T) {
+	t.Parallel()
+	const budget, step = 1 << 20, 100 << 10
+	greedy := parrot()
+	greedy.Routes[0].Serve = func(_ context.Context, r *protocol.Request) (protocol.Response, error) {
+		steps := 0
+		for steps < 100 && r.ReserveMemory(step) == nil {
+			steps++
+		}
+		return protocol.Response{Status: 200, Body: fmt.Append(nil, steps)}, nil
+	}
+	h := newFixture(t, func(c *api.Config) {
+		c.Protocols = []protocol.Protocol{greedy}
+		c.MaxHeldBytes = budget
+	})
+	for range 2 { // one subnet gets half of the budget, and the step that crosses that
+		if _, _, got := h.sendParrot("POST", "x"); got != "6" {
+			t.Errorf("reserved %s steps, want 6", got)
+		}
+	}
+}

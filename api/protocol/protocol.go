@@ -75,6 +75,9 @@ type Request struct {
 	// SetupError is a deployment error that a login page must report instead of asking for a password; "" = none.
 	SetupError SetupError
 	Redis      RedisEndpoint
+	// ReserveMemory charges the listener's budget for results that a handler collects from several calls of the service.
+	// It has no effect on a request without a body. Errors: CodeOverloaded.
+	ReserveMemory func(bytes int) error
 }
 
 // SetupError is a deployment error that is visible in a request.

@@ -20,6 +20,8 @@ type actionCall struct {
 	envelope *requestEnvelope
 	issued   string            // token of a new session, returned in the response
 	warnings []responseWarning // returned if the request enables debug
+
+	reserveMemory func(bytes int) error // see protocol.Request
 }
 
 // actionFunc executes a request and returns its result.

@@ -68,29 +68,34 @@ func (h *handler) describeSession(s session.Session, token string) sessionDescri
 		idle = permanentIdleSeconds
 	}
 	return sessionDescription{
-		AuthToken: token, SessionID: s.ID.String(), Username: upperUserName(s.User), Description: setting(settingDescription,
-			nil),
-		DefaultDatabaseName: setting(
-			"defaultDatabaseName",
-			d.DatabaseName,
-		), DefaultOwnerName: setting("defaultOwnerName", d.OwnerName),
-		DefaultBinaryFormat: setting(
-			"defaultBinaryFormat",
-			d.BinaryFormat,
-		), DefaultVariantFormat: setting("defaultVariantFormat", nil),
+		AuthToken: token, SessionID: s.ID.String(), Username: upperUserName(s.User), PermanentSession: s.Permanent,
+
+		Description:                  setting(settingDescription, nil),
+		DefaultDatabaseName:          setting("defaultDatabaseName", d.DatabaseName),
+		DefaultOwnerName:             setting("defaultOwnerName", d.OwnerName),
+		DefaultBinaryFormat:          setting("defaultBinaryFormat", d.BinaryFormat),
+		DefaultVariantFormat:         setting("defaultVariantFormat", nil),
 		DefaultResponseOptions:       setting(settingResponseOptions, d.ResponseOptions),
-		IdleConnectionTimeoutSeconds: idle, IdleCursorTimeoutSeconds: setting(settingCursorTimeout,
-			d.IdleCursorTimeoutSeconds),
-		DefaultAPI: setting(
-			"defaultApi",
-			d.API,
-		), DefaultDebug: setting("defaultDebug", d.Debug), PermanentSession: s.Permanent,
+		IdleConnectionTimeoutSeconds: idle,
+		IdleCursorTimeoutSeconds:     setting(settingCursorTimeout, d.IdleCursorTimeoutSeconds),
+		DefaultAPI:                   setting("defaultApi", d.API),
+		DefaultDebug:                 setting("defaultDebug", d.Debug),
+
 		Start: s.CreatedAt.UTC().Format(timestampLayout), LastAccessed: s.LastUsedAt.UTC().Format(timestampLayout),
 		DefaultRetentionPolicy: d.RetentionPolicy, DefaultRetentionUnit: d.RetentionUnit,
 		DefaultRetentionPeriod: d.RetentionPeriod,
 		Hostname:               host.Name, HostUUID: host.UUID, HostIPAddresses: append([]string{}, host.Addresses...),
 		HostServerNamePort: host.ServerNamePort, HostSQLPort: host.SQLPort, ServerVersion: h.config.Version,
 	}
+}
+
+// descriptionBytes estimates the memory that the description of a session keeps.
+func descriptionBytes(s session.Session) int {
+	bytes := 1 << 10 // the struct in a slice that doubles, and the defaults
+	for _, setting := range s.Reserved {
+		bytes += len(setting)
+	}
+	return bytes
 }
 
 // upperUserName upper-cases a user name as FairCom does, unless the result would normalize to a different user name.
@@ -160,6 +165,9 @@ func (c *actionCall) describeSessionsByToken(caller session.CheckResult, tokens 
 		case err != nil:
 			return nil, err
 		case checked.User == caller.User || isAdmin(caller):
+			if err := c.reserveMemory(descriptionBytes(checked.Session)); err != nil {
+				return nil, err
+			}
 			all.Sessions = append(all.Sessions, c.describeSession(checked.Session, token))
 		}
 	}

@@ -113,7 +113,7 @@ func (h *handler) serve(ctx context.Context, request *protocol.Request) (protoco
 	if !known {
 		return protocol.Response{}, &requestError{envelope: e, err: errUnknownAction()}
 	}
-	c := &actionCall{handler: h, ctx: ctx, Call: request.Call, envelope: e}
+	c := &actionCall{handler: h, ctx: ctx, Call: request.Call, envelope: e, reserveMemory: request.ReserveMemory}
 	result, err := act(c)
 	if err != nil {
 		return protocol.Response{}, &requestError{envelope: e, err: err}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/compat/faircom"
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -285,6 +287,31 @@ func TestListSessions_Visibility(t *testing.T) {
 	wantCode(t, h.send("deleteSession", h.root.Reveal(), nil), 0)
 	if !h.service.HasSession(h.root) {
 		t.Error("a session of another protocol was deleted")
+	}
+}
+
+func TestDescribeSessions_ChargesMemoryBudget(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	description := fields{"description": strings.Repeat("x", faircom.MaxDescriptionBytes)}
+	first, _ := h.create("ada", description)
+	second, _ := h.create("ada", description)
+	const body = `{"action":"describeSessions","authToken":%[1]q,"params":{"authTokens":[%[1]q,%[2]q]}}`
+	route := faircom.New(faircom.DefaultConfig(), h.service).Routes[0]
+	for budget, want := range map[int]session.Code{3 << 10: session.CodeOverloaded, 5 << 10: ""} {
+		_, err := route.Serve(t.Context(), &protocol.Request{
+			Body: fmt.Appendf(nil, body, first, second), Call: contract.Call{Audience: faircom.Name},
+			ReserveMemory: func(bytes int) error {
+				budget -= bytes
+				if budget < 0 {
+					return session.Errorf(session.CodeOverloaded, "no memory")
+				}
+				return nil
+			},
+		})
+		if session.CodeOf(err) != want {
+			t.Errorf("with %d bytes left: got %v, want %q", budget, err, want)
+		}
 	}
 }
 

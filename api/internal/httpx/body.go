@@ -90,6 +90,19 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 	}
 }
 
+// ReserveMemory charges a request for data that its handler keeps while it waits, until the request ends. It follows
+// ReadBody, and has no effect on a request without a body. Errors: CodeOverloaded.
+func ReserveMemory(r *http.Request, bytes int) error {
+	held, counted := r.Body.(*BodyMemoryReservation)
+	if !counted {
+		return nil
+	}
+	if !held.tryGrow(int64(bytes)) {
+		return errBodyMemoryExhausted()
+	}
+	return held.takeShare()
+}
+
 func errUnreadableBody() error {
 	return session.Invalid(jsonbody.FieldBody, "could not be read completely")
 }
