@@ -88,6 +88,8 @@ type sessionListing struct {
 	limit   int
 	matches []func(*sessionRec) bool
 	users   *userSet // users that match f.UserPrefix; nil = compare each session's user name
+	// onMatch replaces the collection of items, unless it is nil. It returns false to end the call.
+	onMatch func(slot sessionSlot) bool
 
 	head   sessionSlot            // of the ring; 0 = all sessions
 	kind   ownerKind              // of the ring
@@ -258,6 +260,9 @@ func (l *sessionListing) visit(slot sessionSlot) bool {
 	}
 	if !l.s.isActive(slot) || !l.visible(slot) {
 		return true
+	}
+	if l.onMatch != nil {
+		return l.onMatch(slot)
 	}
 	l.items = append(l.items, l.s.sessionRecord(slot))
 	return true

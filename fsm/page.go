@@ -23,6 +23,29 @@ type PageScan struct {
 	Keep    func(SessionRecord) bool // an additional filter; it must not call the Machine
 }
 
+// PageSize describes the part of a page that is among the first MaxScan sessions that a scan examines.
+type PageSize struct {
+	Sessions       int
+	AttributeBytes int  // as stored
+	IsWhole        bool // the scan would end within that part
+}
+
+// MeasurePage returns the size of the page that a scan would find now, without its Keep. It copies no session.
+func (m *Machine) MeasurePage(scan PageScan) (size PageSize) {
+	count := func(slot sessionSlot) bool {
+		s := stateOf(m)
+		size.Sessions++
+		size.AttributeBytes += len(s.arena.Get(s.sessions.at(slot).attributes))
+		return size.Sessions < scan.Limit
+	}
+	_, _, done := runListing(m, scan.Filter, sessionListing{
+		newest: scan.Newest, nextSeq: scan.FromSeq, maxSeq: scan.MaxSeq, budget: MaxScan,
+		visible: m.servedByThisNodeFilter(), onMatch: count,
+	})
+	size.IsWhole = done || size.Sessions == scan.Limit
+	return size
+}
+
 // ConfirmPage returns the page that a scan has found as it is at one moment. Entries were applied between the scan's
 // steps, so the page could otherwise lack both an evicted session and the login that evicted it. Under one lock, it
 // reads the page's sessions again, and adds those that were created during the scan. If there are more than MaxScan of

@@ -25,35 +25,18 @@ func newLargePageSlots() *fairqueue.Semaphore {
 }
 
 // scanPage is scan.Page, but waits for a slot first if the page is large, or needs more than one step of the scan: a
-// filter or cursor can make it examine all sessions. Errors: CodeOverloaded.
+// filter or cursor can make it examine all sessions. A waiting request holds no session. Errors: CodeOverloaded.
 func (s *ListService) scanPage(
 	ctx context.Context, caller *fsm.SessionRecord, r scan.PageRequest,
 ) (fsm.SessionPage, error) {
-	probe := r
-	probe.Limit = min(r.Limit, smallPageSessions+1)
-	probe.OneStep = r.Filter.UserPrefix == "" // a search has a slot already, and would scan the users twice
-	page := scan.Page(ctx, s.fsm, probe)
-	isWhole := page.Done || len(page.Items) == r.Limit || ctx.Err() != nil
-	if isWhole && isSmallPage(page.Items) {
-		return page, nil
-	}
-	if err := s.awaitEncodingSlot(ctx, caller); err != nil {
-		return fsm.SessionPage{}, err
-	}
-	if isWhole {
-		return page, nil
-	}
-	return scan.Page(ctx, s.fsm, r), nil
-}
-
-func isSmallPage(items []fsm.SessionRecord) bool {
-	bytes := 0
-	for i := range items {
-		for _, a := range items[i].Attributes {
-			bytes += len(a.Name) + len(a.Value)
+	size := s.fsm.MeasurePage(fsm.PageScan{Filter: r.Filter, Newest: r.Newest, FromSeq: r.FromSeq, Limit: r.Limit})
+	isSmall := size.IsWhole && size.Sessions <= smallPageSessions && size.AttributeBytes <= smallPageAttributeBytes
+	if !isSmall {
+		if err := s.awaitEncodingSlot(ctx, caller); err != nil {
+			return fsm.SessionPage{}, err
 		}
 	}
-	return len(items) <= smallPageSessions && bytes <= smallPageAttributeBytes
+	return scan.Page(ctx, s.fsm, r), nil
 }
 
 // awaitEncodingSlot waits until a large page may be encoded; see contract.TakeEncodingSlot. Errors: CodeOverloaded.

@@ -1,8 +1,11 @@
 package sessions_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"runtime"
+	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,5 +77,45 @@ func TestLongScans_NeedSlotOfLargePage(t *testing.T) {
 		list(session.Filter{User: "root"}, "")
 		last.EndEncoding()
 		list(matchesNone, "")
+	})
+}
+
+// The test does not run in parallel, because it counts the allocations of the process.
+func TestLargePages_CopyNoSessionBeforeTheirSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const sessions, attributes = 16, 64
+		s := nodetest.New(t, nodetest.Options{})
+		service := contract.Call{Key: s.AddUser(t, "portal", "a long enough password", session.RoleService)}
+		login := session.Login{User: "ada", Trusted: true, Attributes: session.Attributes{}}
+		for i := range attributes {
+			login.Attributes[fmt.Sprint("a", i)] = json.RawMessage(strconv.Quote(strings.Repeat("x", 200)))
+		}
+		var ada contract.Call
+		for range sessions {
+			issued, err := s.Login(t.Context(), service, login)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ada.Key = issued.Key
+		}
+		lists := 0
+		list := func(want session.Code) {
+			lists++
+			ctx, _ := contract.WithRequestSlot(t.Context(), fmt.Sprint(lists)) // each kind has its own request slots
+			_, err := s.ListSessions(ctx, ada, session.Filter{User: "ada"}, session.PageRequest{Limit: sessions})
+			if session.CodeOf(err) != want {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+		for range (max(1, runtime.GOMAXPROCS(0)/2) + 1) / 2 {
+			list("")
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		list(session.CodeOverloaded)
+		runtime.ReadMemStats(&after)
+		if got := after.TotalAlloc - before.TotalAlloc; got > 150_000 {
+			t.Errorf("a rejected list allocated %d bytes, want less than the 200 kB of its attributes", got)
+		}
 	})
 }

@@ -59,7 +59,6 @@ type PageRequest struct {
 	FromSeq       uint64 // the cursor; 0 = the start
 	Limit         int
 	WithAnonymous bool
-	OneStep       bool // the page ends after one step, even if it is empty
 }
 
 // Page scans for a page in bounded steps, and returns it as it is at one moment.
@@ -75,10 +74,6 @@ func Page(ctx context.Context, m *fsm.Machine, r PageRequest) fsm.SessionPage {
 	}
 	list := For(m, r.Filter, r.Newest).keeping(scan.Keep)
 	var found fsm.SessionPage
-	if r.OneStep {
-		found.Items, found.NextSeq, found.Done = list(r.Filter, r.FromSeq, scan.MaxSeq, r.Limit, Budget)
-	} else {
-		found.Items, found.NextSeq, found.Done = Sessions(ctx, list, r.Filter, r.FromSeq, scan.MaxSeq, r.Limit)
-	}
+	found.Items, found.NextSeq, found.Done = Sessions(ctx, list, r.Filter, r.FromSeq, scan.MaxSeq, r.Limit)
 	return m.ConfirmPage(scan, found)
 }
