@@ -16,6 +16,9 @@ const (
 	// endedScanLimit bounds how many sessions the logins of one log entry examine to find expired or revoked ones: a few
 	// milliseconds of work. It is enough for any user or address that is within its session limit.
 	endedScanLimit = 4 * contract.MaxSessionsPerOwner
+	// freeEndedScan sessions of each scan do not count towards endedScanLimit. Logins at a large limit would otherwise
+	// use it up, and those at every other limit would fail. They take about as long as the rest of a login.
+	freeEndedScan = 128
 )
 
 // evictionBudget is the current entry's remaining budget for enforcing session limits.
@@ -39,6 +42,18 @@ func (w *evictionBudget) allowRemoval(done int) bool {
 		return false
 	}
 	w.spare--
+	return true
+}
+
+// allowScan is allowRemoval for a scan that has examined done sessions.
+func (w *evictionBudget) allowScan(done int) bool {
+	if done < freeEndedScan {
+		return true
+	}
+	if w.scans == 0 {
+		return false
+	}
+	w.scans--
 	return true
 }
 

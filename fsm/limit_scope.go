@@ -67,13 +67,13 @@ func (o ownerScope) findEndedSession(session.OnLimit) (slot sessionSlot, known b
 }
 
 func (o ownerScope) scanForEndedSession(permanent bool) (slot sessionSlot, known bool) {
-	work := &o.s.evictionBudget
+	examined := 0
 	treap, root := o.treap(permanent)
 	known = treap.walkRange(root, newPolicyRangeKey(o.policy, permanent), func(at sessionSlot) bool {
-		work.scans--
-		if work.scans < 0 {
+		if !o.s.evictionBudget.allowScan(examined) {
 			return false
 		}
+		examined++
 		if !o.s.isActive(at) {
 			slot = at
 		}

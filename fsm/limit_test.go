@@ -445,3 +445,38 @@ func TestLimitUsed(t *testing.T) {
 	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}))
 	want(0)
 }
+
+// While expired sessions may await removal, each login at a full limit searches that limit's sessions for one.
+func TestLimits_LongScansFailNoLoginAtSmallLimit(t *testing.T) {
+	t.Parallel()
+	const full, flood = 1000, 60
+	l := newLog(t, fsm.Options{})
+	crowded, single := timers("default", 3600_000, 0, 0), timers("single", 3600_000, 0, 0)
+	crowded.MaxSessionsPerAddress = ptr(uint32(full))
+	crowded.OnLimit = fsmpb.OnLimit_ON_LIMIT_REJECT
+	single.SingleSession = ptr(true)
+	l.must(putPolicy(crowded))
+	l.must(putPolicy(single))
+	for n := range full {
+		l.must(create(at(1, trustedLogin(1+n, fmt.Sprint("user", n)))))
+	}
+	bystander := func(n int) *fsmpb.Command {
+		c := trustedLogin(n, "ann")
+		c.Policy = "single"
+		return create(c)
+	}
+	l.must(bystander(2000))
+
+	entry := []*fsmpb.Command{putPolicy(timers("single", 1800_000, 0, 0))} // may have expired sessions
+	entry[0].GetPutPolicy().SingleSession = ptr(true)
+	for n := range flood {
+		entry = append(entry, create(at(1, trustedLogin(3000+n, "bob"))))
+	}
+	results := l.apply(append(entry, bystander(2001))...).Batches[0].Results
+	if got := codeOf(results[flood]); got != session.CodeOverloaded {
+		t.Fatalf("the last login at the large limit: got %q, want %q", got, session.CodeOverloaded)
+	}
+	if got := codeOf(results[flood+1]); got != codeOK {
+		t.Errorf("the login at the small limit: got %q, want success", got)
+	}
+}
