@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -203,5 +204,36 @@ func TestAttributes_UseNodeSizeLimit(t *testing.T) {
 	snapshot := snapshotOf(t, l.m)
 	if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
 		t.Error("a restored state has another snapshot")
+	}
+}
+
+func TestAttributes_LargeOnesAreSharedByReadsAndChargedToWrites(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	set := func(value []byte) *fsmpb.Command {
+		return patch(&fsmpb.PatchAttributes{
+			KeyHash: bytesOf(keyOf(1)), Caller: system(), MaxAttributesBytes: contract.MaxAttributesBytes,
+			Changes: []*fsmpb.AttributeChange{{Name: "a", Value: value}},
+		})
+	}
+	read := func() []byte {
+		r, _ := l.m.SessionByKey(keyOf(1))
+		return r.Attributes[0].Value
+	}
+	l.must(create(trustedLogin(1, "ann")))
+	for size, want := range map[int]struct {
+		shared bool
+		work   time.Duration
+	}{16_000: {false, 0}, 60_000: {true, 210 * time.Microsecond}} {
+		old := bytes.Repeat([]byte("x"), size)
+		l.must(set(old))
+		first, second := read(), read()
+		if shared := &first[0] == &second[0]; shared != want.shared {
+			t.Errorf("%d bytes: two reads share the value: %t, want %t", size, shared, want.shared)
+		}
+		l.mustWithRemovalWork(set(bytes.Repeat([]byte("y"), size)), want.work)
+		if !bytes.Equal(first, old) {
+			t.Errorf("%d bytes: a write has changed the result of an earlier read", size)
+		}
 	}
 }

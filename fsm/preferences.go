@@ -38,13 +38,13 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 	return nil
 }
 
-// Preferences returns a user's preferences, sorted by name.
+// Preferences returns a user's preferences, sorted by name. The values are read-only.
 func (m *Machine) Preferences(user string) []Attribute {
 	return withReadLock(m, func(s *state) []Attribute {
 		slot := s.users.find(user)
 		if slot == 0 {
 			return nil
 		}
-		return attrs.Blob(s.arena.Get(s.users.at(slot).preferences)).Decode()
+		return attrs.Blob(s.arena.Retain(s.users.at(slot).preferences)).Decode()
 	})
 }

@@ -21,11 +21,14 @@ const (
 	ordinaryRemovals = 3
 	// countersPerRemoval counters of the login throttle are scanned in the time of one removal.
 	countersPerRemoval = 250
+	// attributeBytesPerRemoval are merged, stored and sent to the submitting node in the time of one removal.
+	attributeBytesPerRemoval = 2 << 10
 )
 
 // RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are
-// few. It includes the scan for the throttle's counters that an unlock or a new password removes. It omits Redis
-// transactions, and the evictions of commands other than logins and delegations.
+// few. It includes the scan for the throttle's counters that an unlock or a new password removes, and the copies of a
+// session's attributes beyond the default limit. It omits Redis transactions, and the evictions of commands other than
+// logins and delegations.
 func (m *Machine) RemovalWork(c *fsmpb.Command) time.Duration {
 	if c.GetTransact() != nil {
 		return 0
@@ -69,10 +72,11 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 	case *fsmpb.CreateSession:
 		removals = s.removalsByKey(c.GetReplaces(), node) + s.sessions.removalsByID(c.GetRevokeId())
 		removals = max(removals, s.removalsByEviction(c, node)) // a login that removes a session needs no eviction
+		removals += s.attributeCopiesAsRemovals(c.GetReplaces(), node)
 	case *fsmpb.DelegateSession:
 		removals = max(s.removalsBySupersededKey(c.GetKeyHash(), node), s.removalsByDelegation(c, node))
 	case interface{ GetKeyHash() []byte }:
-		removals = s.removalsBySupersededKey(c.GetKeyHash(), node)
+		removals = s.removalsBySupersededKey(c.GetKeyHash(), node) + s.attributeCopiesAsRemovals(c.GetKeyHash(), node)
 	}
 	if c, ok := message.(interface{ GetCaller() *fsmpb.Caller }); ok {
 		removals += s.removalsBySupersededKey(c.GetCaller().GetKeyHash(), node)
@@ -81,6 +85,16 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 }
 
 func (s *state) throttleScanAsRemovals() int { return s.throttle.CounterCount() / countersPerRemoval }
+
+// attributeCopiesAsRemovals takes the key of a session whose attributes a short command rewrites or returns.
+func (s *state) attributeCopiesAsRemovals(hash []byte, node string) int {
+	slot, _ := s.findPresentedKey(hash, node)
+	if slot == 0 {
+		return 0
+	}
+	bytes := len(s.arena.Get(s.sessions.at(slot).attributes))
+	return max(0, bytes-contract.DefaultAttributesBytes) / attributeBytesPerRemoval
+}
 
 // removalsWith returns the number of sessions that end with the one in slot, which may be 0.
 func (ss *sessionTable) removalsWith(slot sessionSlot) int {

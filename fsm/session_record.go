@@ -42,7 +42,7 @@ type SessionRecord struct {
 
 	AttributesWrite   session.AttributesWriter
 	AttributesLocal   bool        // non-reserved attributes are node-local and not included
-	Attributes        []Attribute // sorted by name
+	Attributes        []Attribute // sorted by name; the values are read-only
 	AttributesVersion uint64
 	Address           netip.Addr // invalid = unknown; IPv4 is unmapped
 	UserAgent         string
@@ -113,7 +113,7 @@ func (s *state) sessionRecordWithUser(slot sessionSlot, user string) SessionReco
 		DeviceBound: s.sessions.isDeviceBound(slot),
 		KeyExpiryMS: s.sessions.keyExpiry(slot),
 
-		Attributes:        attrs.Blob(s.arena.Get(r.attributes)).Decode(),
+		Attributes:        attrs.Blob(s.arena.Retain(r.attributes)).Decode(),
 		AttributesVersion: r.attributesVersion,
 		AttributesWrite:   p.AttributesWrite,
 		AttributesLocal:   p.Attributes == session.AttributesLocal,

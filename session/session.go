@@ -45,7 +45,8 @@ type Session struct {
 // label, and shares the timers of its parent. Logging it out ends the parent, and so the sessions of all sites.
 func (s Session) IsSiteSession() bool { return !s.Parent.IsZero() && s.Label == "" }
 
-// Attributes are a session's named values: canonical JSON, within the limits of this package.
+// Attributes are a session's named values: canonical JSON, within the limits of this package. The values in a result
+// are read-only, because a node may share them between results.
 type Attributes map[string]json.RawMessage
 
 // AttributePatch is a merge patch of top-level keys: JSON null deletes, any other value replaces whole.

@@ -2,7 +2,6 @@
 package attrs
 
 import (
-	"bytes"
 	"iter"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -73,9 +72,9 @@ func (b Blob) contentBytes() (n int) {
 	return n
 }
 
-// Decode returns a copy of the attributes.
+// Decode returns the attributes. The values alias the blob.
 func (b Blob) Decode() (out []Attribute) {
-	for name, value := range Blob(bytes.Clone(b)).All() {
+	for name, value := range b.All() {
 		out = append(out, Attribute{Name: string(name), Value: value})
 	}
 	return out

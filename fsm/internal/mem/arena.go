@@ -194,6 +194,15 @@ func (a *Arena) Get(ref Ref) []byte {
 	return blobBytes(a.cell(ref.class(), ref.index()))
 }
 
+// Retain is Get for bytes that must stay valid after the blob is freed. It copies only a blob in a slab, so any number
+// of readers share a large one.
+func (a *Arena) Retain(ref Ref) []byte {
+	if ref.class() == largeClass {
+		return a.Get(ref)
+	}
+	return slices.Clone(a.Get(ref))
+}
+
 func blobBytes(cell []byte) []byte {
 	n := len(cell) - blobHeader - int(binary.LittleEndian.Uint16(cell))
 	return cell[blobHeader : blobHeader+n : blobHeader+n]
