@@ -26,9 +26,9 @@ const (
 )
 
 // RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are
-// few. It includes the scan for the throttle's counters that an unlock or a new password removes, and the copies of a
-// session's attributes beyond the default limit. It omits Redis transactions, and the evictions of commands other than
-// logins and delegations.
+// few. It includes the scan for the throttle's counters that an unlock or a new password removes, and the copies of
+// attributes or preferences beyond the default limit. It omits Redis transactions, and the evictions of commands other
+// than logins and delegations.
 func (m *Machine) RemovalWork(c *fsmpb.Command) time.Duration {
 	if c.GetTransact() != nil {
 		return 0
@@ -78,6 +78,9 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 	case interface{ GetKeyHash() []byte }:
 		removals = s.removalsBySupersededKey(c.GetKeyHash(), node) + s.attributeCopiesAsRemovals(c.GetKeyHash(), node)
 	}
+	if c, ok := message.(*fsmpb.PatchPreferences); ok {
+		removals += s.preferenceCopiesAsRemovals(c.GetKeyHash(), node)
+	}
 	if c, ok := message.(interface{ GetCaller() *fsmpb.Caller }); ok {
 		removals += s.removalsBySupersededKey(c.GetCaller().GetKeyHash(), node)
 	}
@@ -92,8 +95,20 @@ func (s *state) attributeCopiesAsRemovals(hash []byte, node string) int {
 	if slot == 0 {
 		return 0
 	}
-	bytes := len(s.arena.Get(s.sessions.at(slot).attributes))
-	return max(0, bytes-contract.DefaultAttributesBytes) / attributeBytesPerRemoval
+	return blobCopiesAsRemovals(s.arena.Get(s.sessions.at(slot).attributes))
+}
+
+// preferenceCopiesAsRemovals is attributeCopiesAsRemovals for the preferences of the session's user.
+func (s *state) preferenceCopiesAsRemovals(hash []byte, node string) int {
+	slot, _ := s.findPresentedKey(hash, node)
+	if slot == 0 {
+		return 0
+	}
+	return blobCopiesAsRemovals(s.arena.Get(s.users.at(s.sessions.at(slot).user).preferences))
+}
+
+func blobCopiesAsRemovals(blob []byte) int {
+	return max(0, len(blob)-contract.DefaultAttributesBytes) / attributeBytesPerRemoval
 }
 
 // removalsWith returns the number of sessions that end with the one in slot, which may be 0.

@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"time"
@@ -209,4 +210,18 @@ func TestRemovalWork_CountsScanOfThrottleCounters(t *testing.T) {
 	if got := l.m.RemovalWork(&fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{}}}); got != 0 {
 		t.Errorf("a change without a reset: got %v, want 0", got)
 	}
+}
+
+func TestRemovalWork_CountsCopiesOfLargePreferences(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(create(trustedLogin(1, "ann")))
+	set := func(name string, size int) *fsmpb.Command {
+		return &fsmpb.Command{Kind: &fsmpb.Command_PatchPreferences{PatchPreferences: &fsmpb.PatchPreferences{
+			KeyHash: bytesOf(keyOf(1)), MaxAttributesBytes: contract.MaxAttributesBytes,
+			Changes: []*fsmpb.AttributeChange{{Name: name, Value: bytes.Repeat([]byte("1"), size)}},
+		}}}
+	}
+	l.mustWithRemovalWork(set("large", 60_000), 0) // the command's own bytes are charged
+	l.mustWithRemovalWork(set("small", 1), 210*time.Microsecond)
 }
