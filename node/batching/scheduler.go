@@ -8,6 +8,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
+// maxGroupCost limits the cost that one group of flows has in flight: two full entries, so that the leader always finds
+// the next one. The rest waits in the queue, where it can still be rejected safely.
+const maxGroupCost = 20 * time.Millisecond
+
 // queuedCommand is a command's place in the queue.
 type queuedCommand = fairqueue.Item[string, *pendingCommand]
 
@@ -18,7 +22,6 @@ type scheduler struct {
 	queue  fairqueue.Queue[string, *pendingCommand]
 	queued Load // of the commands in queue
 
-	window    congestionWindow
 	batches   int                    // in flight
 	inFlight  map[string]groupFlight // by group; no zero values
 	held      map[string]bool        // groups whose commands stay queued; see CommandOutbox.Hold
@@ -34,11 +37,12 @@ type groupFlight struct {
 
 func errTooManyWrites() error { return fairqueue.ErrOverloaded("writes") }
 
-// admits reports whether a command of a flow can expect its turn in time. A backlog that fits into a full window is no
-// overload. The measured rate understates its speed after a stall, and while the backlog of another group is held back.
+// admits reports whether a command of a flow can expect its turn in time. A backlog that its group can send in one
+// round trip is no overload. The measured rate understates that speed after a stall, and while the backlog of another
+// group is held back.
 func (s *scheduler) admits(ctx context.Context, f Flow, load Load) bool {
 	path, cost := f.path(), load.Cost()
-	return s.queue.CostAheadInGroup(path, cost) < maxWindow || s.queue.Admits(ctx, path, cost)
+	return s.queue.CostAheadInGroup(path, cost) < maxGroupCost || s.queue.Admits(ctx, path, cost)
 }
 
 // enqueue queues a command, or returns nil if it is rejected. If the queue is full, commands of larger flows fail.
@@ -98,7 +102,7 @@ func (s *scheduler) startBatch() *Batch {
 			return false
 		}
 		flight := s.inFlight[group]
-		return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(group) < s.window.size()
+		return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(group) < maxGroupCost
 	}
 	var load Load
 	for next := s.queue.NextInGroup(mayJoin); next != nil; next = s.queue.NextInGroup(mayJoin) {
@@ -148,7 +152,4 @@ func (s *scheduler) finishBatch(b *Batch) {
 	s.queue.Finish(b.cost())
 	s.finished = time.Now()
 	s.roundTrip = s.finished.Sub(b.started)
-	if s.limits.BatchesInFlight > 1 { // otherwise no batch waits behind another of this node
-		s.window.observe(b.Group(), s.roundTrip)
-	}
 }
