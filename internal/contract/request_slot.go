@@ -56,6 +56,16 @@ func TakeEncodingSlot(ctx context.Context, acquire func() (release func(), err e
 	return err
 }
 
+func holdsEncodingSlot(ctx context.Context) bool {
+	slot, ok := ctx.Value(requestSlotKey{}).(*RequestSlot)
+	if !ok {
+		return false
+	}
+	slot.mu.Lock()
+	defer slot.mu.Unlock()
+	return slot.endEncoding != nil
+}
+
 // EndEncoding frees the slot of TakeEncodingSlot, if the request has taken one. The protocol must call it before it
 // writes, because a client that does not read would otherwise keep a slot that all callers share.
 func (s *RequestSlot) EndEncoding() {

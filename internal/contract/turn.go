@@ -15,10 +15,12 @@ func WithTurns(ctx context.Context, take func(context.Context) error) context.Co
 func WithoutTurns(ctx context.Context) context.Context { return context.WithValue(ctx, turnKey{}, nil) }
 
 // TakeTurn must follow each wait that can end for many requests at once, such as that for a read index. It returns at
-// once unless ctx is from WithTurns. Errors: CodeOverloaded.
+// once unless ctx is from WithTurns, or if the request holds the scarce slot of TakeEncodingSlot. Errors:
+// CodeOverloaded.
 func TakeTurn(ctx context.Context) error {
-	if take, ok := ctx.Value(turnKey{}).(func(context.Context) error); ok {
-		return take(ctx)
+	take, ok := ctx.Value(turnKey{}).(func(context.Context) error)
+	if !ok || holdsEncodingSlot(ctx) {
+		return nil
 	}
-	return nil
+	return take(ctx)
 }
