@@ -16,27 +16,21 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxPendingRewrites limits one application's pending touches that change timestamps in a value. A batch of these can
-// take as long as the largest transaction, and is not charged to the application's share of the log.
-const maxPendingRewrites = 2 * fsm.MaxBatchTouches
-
 // touchQueue holds the touches that this node has acknowledged and the log has not, and counts all touches.
 type touchQueue struct {
 	metrics metric.Set
 	byMode  [TouchSync + 1]prometheus.Counter // cached because nearly every request counts
 	size    prometheus.Gauge
 
-	mu       sync.Mutex
-	pending  map[touchKey]pendingTouch
-	timer    *time.Timer // non-nil while a background write is scheduled or running
-	closed   bool
-	rewrites map[fsm.KeyOwner]int // pending touches with timestamps; no zero values
+	mu      sync.Mutex
+	pending map[touchKey]pendingTouch
+	timer   *time.Timer // non-nil while a background write is scheduled or running
+	closed  bool
 }
 
 // pendingTouch is the latest touch with its key.
 type pendingTouch struct {
 	touch *fsmpb.Touch // immutable
-	owner fsm.KeyOwner
 	// awaitsFlush means that no flush has taken the touch. A later one then replaces it without growing the log.
 	awaitsFlush bool
 }
@@ -57,7 +51,7 @@ func touchKeyOf(t *fsmpb.Touch) touchKey {
 }
 
 func newTouchQueue() *touchQueue {
-	q := &touchQueue{pending: map[touchKey]pendingTouch{}, rewrites: map[fsm.KeyOwner]int{}}
+	q := &touchQueue{pending: map[touchKey]pendingTouch{}}
 	total := q.metrics.CounterVec("touches_total",
 		"Session touches by mode: none (within the window), async, sync.", "touch")
 	for mode, label := range [...]string{TouchNone: "none", TouchAsync: "async", TouchSync: "sync"} {
@@ -79,15 +73,14 @@ func (c *Core) PendingTouches() int {
 
 // QueueTouch queues a touch for the next batch and takes ownership of it. The batch is the node's own command, so the
 // owner of the request's key is charged here. QueueTouch returns false if the queue is full or closed, or if the owner
-// has used its share of the queue or of the log's space; the caller must then write the touch synchronously.
+// has used its share of the log's space; the caller must then write the touch synchronously.
 func (c *Core) QueueTouch(owner fsm.KeyOwner, t *fsmpb.Touch) bool {
 	q, key := c.touches, touchKeyOf(t)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	old, isPending := q.pending[key]
 	noRoom := !isPending && len(q.pending) >= c.config.PendingTouches
-	tooManyRewrites := !isPending && t.Timestamps != nil && q.rewrites[owner] >= maxPendingRewrites
-	if q.closed || noRoom || tooManyRewrites {
+	if q.closed || noRoom {
 		return false
 	}
 	if isPending && t.UsedMs <= old.touch.UsedMs {
@@ -96,11 +89,7 @@ func (c *Core) QueueTouch(owner fsm.KeyOwner, t *fsmpb.Touch) bool {
 	if !old.awaitsFlush && !c.log.TakeShare(batching.TouchFlow(owner), int64(t.SizeVT())) {
 		return false
 	}
-	q.deleteLocked(key)
-	q.pending[key] = pendingTouch{touch: t, owner: owner, awaitsFlush: true}
-	if t.Timestamps != nil {
-		q.rewrites[owner]++
-	}
+	q.pending[key] = pendingTouch{touch: t, awaitsFlush: true}
 	q.size.Set(float64(len(q.pending)))
 	if q.timer == nil {
 		q.timer = time.AfterFunc(c.config.TouchInterval, c.flushInBackground)
@@ -150,7 +139,7 @@ func (q *touchQueue) beginFlush() []*fsmpb.Touch {
 	touches := make([]*fsmpb.Touch, 0, len(q.pending))
 	for key, p := range q.pending {
 		touches = append(touches, p.touch)
-		q.pending[key] = pendingTouch{touch: p.touch, owner: p.owner}
+		q.pending[key] = pendingTouch{touch: p.touch}
 	}
 	return touches
 }
@@ -161,23 +150,10 @@ func (q *touchQueue) remove(written []*fsmpb.Touch) {
 	defer q.mu.Unlock()
 	for _, t := range written {
 		if key := touchKeyOf(t); q.pending[key].touch == t {
-			q.deleteLocked(key)
+			delete(q.pending, key)
 		}
 	}
 	q.size.Set(float64(len(q.pending)))
-}
-
-// deleteLocked removes the touch with a key, if there is one.
-func (q *touchQueue) deleteLocked(key touchKey) {
-	p := q.pending[key]
-	delete(q.pending, key)
-	if p.touch.GetTimestamps() == nil {
-		return
-	}
-	q.rewrites[p.owner]--
-	if q.rewrites[p.owner] == 0 {
-		delete(q.rewrites, p.owner)
-	}
 }
 
 // CloseTouches makes all later touches synchronous and writes the pending ones. It retries until ctx is done or the

@@ -2,7 +2,6 @@ package core_test
 
 import (
 	"context"
-	"encoding/binary"
 	"slices"
 	"sync"
 	"testing"
@@ -135,40 +134,4 @@ func TestCloseTouches_RetriesUntilRequestTimeout(t *testing.T) {
 			}
 		})
 	}
-}
-
-// roomyTouchLog is a touchLog without a limit on shares.
-type roomyTouchLog struct{ touchLog }
-
-func (*roomyTouchLog) TakeShare(batching.Flow, int64) bool { return true }
-
-func TestQueueTouch_LimitsRewritesOfEachApplication(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const limit = 1024
-		c := core.New(core.Config{
-			RequestTimeout: 5 * time.Second, CommandBytes: 1 << 18, PendingTouches: 4 * limit, TouchInterval: time.Second,
-		}, fsm.New(fsm.Options{}), &roomyTouchLog{})
-		var sessions uint64
-		accepted := func(application string, timestamps *fsmpb.TimestampUpdate) (n int) {
-			for range limit + 1 {
-				sessions++
-				id := binary.BigEndian.AppendUint64(make([]byte, 8), sessions)
-				owner := fsm.KeyOwner{Name: application, IsApplication: true}
-				if c.QueueTouch(owner, &fsmpb.Touch{Id: id, UsedMs: 1, Timestamps: timestamps}) {
-					n++
-					c.QueueTouch(owner, &fsmpb.Touch{Id: id, UsedMs: 2, Timestamps: timestamps}) // replaces the first
-				}
-			}
-			return n
-		}
-		rewrite := &fsmpb.TimestampUpdate{}
-		got := []int{accepted("shop", rewrite), accepted("shop", nil), accepted("blog", rewrite)}
-		<-time.After(time.Minute) // all are written
-		got = append(got, accepted("shop", rewrite))
-		if want := []int{limit, limit + 1, limit, limit}; !slices.Equal(got, want) {
-			t.Errorf("got %v, want %v", got, want)
-		}
-		<-time.After(time.Minute)
-	})
 }
