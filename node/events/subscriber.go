@@ -68,12 +68,15 @@ func (s *subscriber) Close() {
 // Next implements session.EventStream.
 func (s *subscriber) Next(ctx context.Context) (session.EventBatch, error) {
 	for {
-		if err := s.authorize(ctx); err != nil {
+		batch, more, err := s.decodeNextBatch(ctx)
+		if err == nil {
+			err = s.touchKeyIfDue(ctx)
+		}
+		if err != nil {
 			return session.EventBatch{}, err
 		}
-		batch, more, err := s.decodeNextBatch(ctx)
-		if err != nil || len(batch.Events) > 0 || !batch.At.IsZero() {
-			return batch, err
+		if len(batch.Events) > 0 || !batch.At.IsZero() {
+			return batch, nil
 		}
 		if more != nil { // otherwise no event of the batch was visible to this subscriber
 			s.awaitEvents(ctx, more)
@@ -95,6 +98,9 @@ func (s *subscriber) decodeNextBatch(ctx context.Context) (_ session.EventBatch,
 		return session.EventBatch{}, nil, contract.AsError("wait for events", cmp.Or(ctx.Err(), err))
 	}
 	defer release()
+	if err := s.authorize(); err != nil { // after the wait, or a revoked key would get later events
+		return session.EventBatch{}, nil, err
+	}
 	switch {
 	case s.snapshot != nil:
 		batch, err := s.nextSnapshotBatch()
@@ -158,8 +164,8 @@ func (s *subscriber) lastUpToDateTime() (time.Time, error) {
 }
 
 // authorize repeats, for an open stream, the checks of a normal request: the key must be valid and the cluster must be
-// serving. It periodically touches the key.
-func (s *subscriber) authorize(ctx context.Context) error {
+// serving.
+func (s *subscriber) authorize() error {
 	h, p := s.hub, s.caller
 	if err := h.core.CheckNotMigrating(); err != nil {
 		return err
@@ -167,9 +173,12 @@ func (s *subscriber) authorize(ctx context.Context) error {
 	if err := h.authorizer.Refresh(p); err != nil {
 		return err
 	}
-	if err := requireEventAccess(p); err != nil {
-		return err
-	}
+	return requireEventAccess(p)
+}
+
+// touchKeyIfDue counts the open stream as a use of its key.
+func (s *subscriber) touchKeyIfDue(ctx context.Context) error {
+	h, p := s.hub, s.caller
 	if time.Since(s.lastTouch) < streamTouchInterval {
 		return nil
 	}

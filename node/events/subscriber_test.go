@@ -46,6 +46,15 @@ func subscribeBehindInvisibleEvents(t *testing.T) (*nodetest.Server, session.Eve
 	return s, stream
 }
 
+// holdDecodeSlots takes all slots of the streams. release frees one.
+func holdDecodeSlots(t *testing.T, s *nodetest.Server) (release func()) {
+	t.Helper()
+	for range (runtime.GOMAXPROCS(0) + 1) / 2 {
+		release, _ = s.DecodeSlots().Acquire(t.Context(), "streams")
+	}
+	return release
+}
+
 func TestStream_StopsSkippingEventsWhenCanceled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,10 +71,7 @@ func TestStream_SkipsEventsOnlyWithSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, stream := subscribeBehindInvisibleEvents(t)
-		var release func()
-		for range (runtime.GOMAXPROCS(0) + 1) / 2 {
-			release, _ = s.DecodeSlots().Acquire(t.Context(), "streams")
-		}
+		release := holdDecodeSlots(t, s)
 		batches := make(chan session.EventBatch, 1)
 		go func() {
 			batch, _ := stream.Next(t.Context())
@@ -78,6 +84,33 @@ func TestStream_SkipsEventsOnlyWithSlot(t *testing.T) {
 		release()
 		if got := (<-batches).Events; len(got) != 1 || got[0].User != "shop" {
 			t.Errorf("got %v, want the service's own login", got)
+		}
+	})
+}
+
+func TestStream_ChecksKeyAfterWaitForSlot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		admin := contract.Call{Key: s.AddUser(t, "root", "correct horse battery staple", session.RoleAdmin)}
+		stream, err := s.Subscribe(t.Context(), admin, session.SubscribeOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stream.Close()
+		release := holdDecodeSlots(t, s)
+		result := make(chan error)
+		go func() {
+			_, err := stream.Next(t.Context())
+			result <- err
+		}()
+		synctest.Wait()
+		if _, err := s.Logout(t.Context(), admin); err != nil {
+			t.Error(err)
+		}
+		release()
+		if err := <-result; session.CodeOf(err) != session.CodeUnauthenticated {
+			t.Errorf("got %v, want %q", err, session.CodeUnauthenticated)
 		}
 	})
 }
