@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// SessionRecord is a copy of an active session at the replicated clock. The caller owns its slices, except Roles and
-// Methods, which are shared and must not be modified.
+// SessionRecord is a copy of an active session at the replicated clock. The caller owns its slices, except Roles,
+// Methods and the values of Attributes, which are shared and must not be modified.
 type SessionRecord struct {
 	ID     session.ID
 	Seq    uint64 // cluster-wide creation order, never reused; the cursor of lists

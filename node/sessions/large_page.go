@@ -25,7 +25,7 @@ func newLargePageSlots() *fairqueue.Semaphore {
 }
 
 // scanPage is scan.Page, but waits for a slot first if the page is large, or needs more than one step of the scan: a
-// filter or cursor can make it examine all sessions. A waiting request holds no session. Errors: CodeOverloaded.
+// filter or cursor can make it examine all sessions. It copies the page only afterwards. Errors: CodeOverloaded.
 func (s *ListService) scanPage(
 	ctx context.Context, caller *fsm.SessionRecord, r scan.PageRequest,
 ) (fsm.SessionPage, error) {
