@@ -91,11 +91,7 @@ func (b *Backlog) Close() {
 
 func (b *Backlog) run(serve func(*Conn)) {
 	defer close(b.done)
-	pause := b.limiter.limits.Yield
-	if pause == nil {
-		pause = fairqueue.Pause
-	}
-	checkpoint := fairqueue.NewCostCheckpoint(pause)
+	checkpoint := fairqueue.NewCostCheckpoint(b.limiter.limits.Yield)
 	for accepted, ok := b.next(); ok; accepted, ok = b.next() {
 		if time.Since(accepted.at) > b.config.Timeout && socket.HasPeerClosed(accepted.Conn) {
 			b.limiter.reject(accepted.Conn)

@@ -18,7 +18,7 @@ func NewTurnsWithOneSlot(c TurnsConfig) *Turns {
 
 // ContinueSlice plays a goroutine that has waited for a processor since it got its slot.
 func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool, yield func()) {
-	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, yield)
+	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, simulatedScheduler(yield))
 }
 
 // ContinueUsedSlice is like Turns.ContinueSlice, for a slot whose backlog has used up its time slice.
@@ -26,3 +26,19 @@ func (s *Semaphore) ContinueUsedSlice(waited time.Duration) {
 	granted := slot{semaphore: s}
 	granted.continueTimeSlice(&handover{at: time.Now().Add(-waited), slice: timeSlice{minTimeSlice}, hasBacklog: true})
 }
+
+// Scheduler is scheduler.
+type Scheduler = scheduler
+
+// SchedulerWithCPUs plays a process that always uses the given number of CPUs.
+func SchedulerWithCPUs(cpus float64, yield func()) Scheduler {
+	began := time.Now()
+	clock := func() (time.Duration, bool) { return time.Duration(cpus * float64(time.Since(began))), true }
+	return scheduler{yield: yield, pause: yield, processTime: newCPUMeter(clock).scale}
+}
+
+// SetScheduler replaces the scheduler of the calls without a yield function.
+func (t *Turns) SetScheduler(s Scheduler) { t.scheduler = s }
+
+// NewCostCheckpointOn is newCostCheckpoint.
+func NewCostCheckpointOn(s Scheduler) func(time.Duration) { return newCostCheckpoint(s) }

@@ -132,7 +132,7 @@ func (s *slot) continueTimeSlice(from *handover) {
 		s.slice.extend(waited)
 	}
 	if s.slice.isUsedUp() && from.hasBacklog {
-		s.slice.renew(s.semaphore.pause)
+		s.slice.renew(s.semaphore.pause, realTime)
 	}
 	s.began = time.Now()
 }

@@ -49,11 +49,11 @@ func (s *timeSlice) use(d time.Duration) { s.used = min(s.used+d, minTimeSlice) 
 
 func (s *timeSlice) isUsedUp() bool { return s.used >= minTimeSlice }
 
-// renew rests, and begins the next slice.
-func (s *timeSlice) renew(pause func()) {
+// renew rests, and begins the next slice. lostTime converts the excess of the rest to the time that is made up for.
+func (s *timeSlice) renew(pause func(), lostTime func(time.Duration) time.Duration) {
 	excess := Rest(s.used, pause)
 	s.used = 0
-	s.extend(excess)
+	s.extend(lostTime(excess))
 }
 
 // extend makes up for a time in which other work has had the processors.
@@ -69,19 +69,27 @@ func NewCheckpoint(pause func()) (checkpoint func()) {
 	return func() {
 		slice.use(time.Since(began))
 		if slice.isUsedUp() {
-			slice.renew(pause)
+			slice.renew(pause, realTime)
 		}
 		began = time.Now()
 	}
 }
 
 // NewCostCheckpoint is NewCheckpoint for a goroutine that starts work in other goroutines, and knows its cost.
-func NewCostCheckpoint(pause func()) (checkpoint func(cost time.Duration)) {
+// yield is as for Turns.Take.
+func NewCostCheckpoint(yield func()) (checkpoint func(cost time.Duration)) {
+	if yield != nil {
+		return newCostCheckpoint(simulatedScheduler(yield))
+	}
+	return newCostCheckpoint(newScheduler())
+}
+
+func newCostCheckpoint(s scheduler) (checkpoint func(cost time.Duration)) {
 	var slice timeSlice
 	return func(cost time.Duration) {
 		slice.use(cost)
 		if slice.isUsedUp() {
-			slice.renew(pause)
+			slice.renew(s.pause, s.processTime)
 		}
 	}
 }

@@ -23,8 +23,9 @@ import (
 //  4. If all that took long, the slot starts several waiting computations at once. Other work could otherwise limit it
 //     to one for each pass through the run queue, a few dozen a second.
 type Turns struct {
-	slots  *Semaphore
-	config TurnsConfig
+	slots     *Semaphore
+	config    TurnsConfig
+	scheduler scheduler
 }
 
 // TurnsConfig configures Turns. MaxCost and AdmitsAll are optional.
@@ -46,7 +47,7 @@ func NewTurns(c TurnsConfig) *Turns {
 	c.MaxCost = cmp.Or(c.MaxCost, math.MaxInt64)
 	slots := NewSemaphore(max(2, runtime.GOMAXPROCS(0)), c.Work)
 	slots.admitsAll = c.AdmitsAll
-	return &Turns{slots: slots, config: c}
+	return &Turns{slots: slots, config: c, scheduler: newScheduler()}
 }
 
 // Take waits for a turn of flow. yield is nil, except in tests, where it replaces both runtime.Gosched and Pause. The
@@ -69,8 +70,12 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 	if from != nil {
 		heldSince = from.at
 	}
-	slice := t.continueSlice(from, yield)
-	if overdue := t.turnsDueIn(time.Since(heldSince)); overdue > 0 {
+	s := t.scheduler
+	if yield != nil {
+		s = simulatedScheduler(yield)
+	}
+	slice := t.continueSlice(from, s)
+	if overdue := t.turnsDueIn(time.Since(heldSince), s); overdue > 0 {
 		t.slots.startWithoutSlot(overdue)
 	}
 	t.slots.release(path[0], slice)
@@ -81,19 +86,16 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 // it. A longer delay starts no more.
 const minRatePeriod = 64 * time.Millisecond
 
-func (t *Turns) turnsDueIn(d time.Duration) int {
-	return int(min(d, minRatePeriod) * time.Duration(t.config.PerSlice) / minRatePeriod)
+func (t *Turns) turnsDueIn(d time.Duration, s scheduler) int {
+	delay := s.processTime(min(d, minRatePeriod))
+	return int(delay * time.Duration(t.config.PerSlice) / minRatePeriod)
 }
 
 // continueSlice adds a turn to the slot's time slice, and returns the slice for the slot's next holder. from is nil if
 // the slot was free.
-func (t *Turns) continueSlice(from *handover, yield func()) timeSlice {
-	pause := yield
-	if yield == nil {
-		yield, pause = runtime.Gosched, Pause
-	}
+func (t *Turns) continueSlice(from *handover, s scheduler) timeSlice {
 	if from == nil {
-		yield()
+		s.yield()
 		return timeSlice{}
 	}
 	slice, minCost := from.slice, minTimeSlice/time.Duration(t.config.PerSlice)
@@ -101,9 +103,9 @@ func (t *Turns) continueSlice(from *handover, yield func()) timeSlice {
 	switch {
 	case !slice.isUsedUp():
 	case from.hasBacklog:
-		slice.renew(pause)
+		slice.renew(s.pause, s.processTime)
 	default:
-		yield()
+		s.yield()
 		slice = timeSlice{}
 	}
 	return slice
