@@ -18,13 +18,15 @@ func (lim *Limiter) chooseVictimLocked(conns *list.List) *Conn {
 
 func (lim *Limiter) chooseVictimAmongLocked(conns *list.List, isCandidate func(*Conn) bool) (victim *Conn) {
 	now, candidates := time.Now(), lim.maxCandidates()
+	var most occupancy // of victim
 	for e := conns.Front(); e != nil && candidates > 0; e = e.Next() {
 		c := e.Value.(*Conn)
 		if !isCandidate(c) || !c.isEvictableLocked(now) {
 			continue
 		}
 		candidates--
-		if victim == nil || c.occupancyLocked().exceeds(victim.occupancyLocked(), 1) {
+		if client := c.occupancyLocked(); victim == nil || client.exceeds(most, 1) {
+			most = client
 			victim = c
 		}
 	}
