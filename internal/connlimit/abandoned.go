@@ -1,6 +1,7 @@
 package connlimit
 
 import (
+	"net"
 	"net/netip"
 	"sync"
 	"time"
@@ -11,7 +12,7 @@ import (
 
 // Turns slow a flood down only if it waits for its responses. One that disconnects instead keeps its rate, and each of
 // its requests costs a whole connection. So the new connections of a subnet that abandons requests take slow turns, and
-// while many of them wait, further ones are closed at once. A node that keeps up closes none.
+// while many of them wait, further ones are closed at once. A node that keeps up closes none whose client waits.
 
 const (
 	// abandonWindow is the period in which abandoned requests are counted. They are remembered for one more.
@@ -147,6 +148,12 @@ func (c *Conn) watchForAbandonment() {
 	if isFlooding {
 		c.abort()
 	}
+}
+
+// isAbandonedByFlood reports whether a new connection is a flood's, and its client has already left. Its request would
+// be canceled anyway. Closing it now saves a goroutine, the parsing, the handler and a line in the log.
+func (lim *Limiter) isAbandonedByFlood(raw net.Conn, key subnetKey) bool {
+	return !key.trusted && lim.abandoned.isFlooding(key.subnet) && socket.HasPeerClosed(raw)
 }
 
 // countAbandoned records that the client has left before its response began.

@@ -49,8 +49,11 @@ func TestAbandonedRequests_AreNoticedWithoutFailedReadOrWrite(t *testing.T) {
 	turnsAfterFlood := func() (turns, canceled int) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPort(t, connlimit.Limits{Total: 1000, Yield: func() { turns++ }})
+			var accepted []*connlimit.Conn
 			for range 2 * floodRequests {
-				c := p.set.Add(server)
+				accepted = append(accepted, p.set.Add(server))
+			}
+			for _, c := range accepted {
 				c.BeginRequest()
 				if c.Context().Err() != nil {
 					canceled++
@@ -66,8 +69,33 @@ func TestAbandonedRequests_AreNoticedWithoutFailedReadOrWrite(t *testing.T) {
 	}
 	_ = client.Close()
 	testutil.Eventually(t, "the disconnect", func() bool { return socket.HasPeerClosed(server) })
-	const wantCanceled = 2*floodRequests - 128 - 256 // those after the crowd's, and after the first abandoned ones
+	const wantCanceled = 2*floodRequests - 256 // those after the first abandoned ones
 	if got, canceled := turnsAfterFlood(); got != 2 || canceled != wantCanceled {
 		t.Errorf("after the client has left: got %d turns and %d canceled, want 2 and %d", got, canceled, wantCanceled)
+	}
+}
+
+func TestAbandonedRequests_OfFloodAreClosedBeforeTheyAreServed(t *testing.T) {
+	t.Parallel()
+	_, waiting := socketPair(t)
+	client, abandoned := socketPair(t)
+	_ = client.Close()
+	testutil.Eventually(t, "the disconnect", func() bool { return socket.HasPeerClosed(abandoned) })
+	for name, c := range map[string]struct {
+		flood      string
+		conn       net.Conn
+		wantClosed bool
+	}{
+		"flood":             {"127.0.0.1", abandoned, true},
+		"client that waits": {"127.0.0.1", waiting, false},
+		"another's flood":   {floodAddress, abandoned, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPort(t, connlimit.Limits{Total: 1000, Yield: func() {}})
+			p.sendRequests(c.flood, floodRequests, leave)
+			if closed := p.set.Add(c.conn) == nil; closed != c.wantClosed {
+				t.Errorf("%s: closed: %t, want %t", name, closed, c.wantClosed)
+			}
+		})
 	}
 }

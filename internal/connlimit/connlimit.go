@@ -186,7 +186,13 @@ const admitRetryDelay = 2 * time.Millisecond
 // Add starts tracking raw. If a limit is reached and no connection can be evicted, it closes raw and returns nil. It
 // blocks for up to Limits.MinAge.
 func (lim *Limiter) Add(raw net.Conn) *Conn {
-	c, key := &Conn{Conn: raw, limiter: lim}, lim.subnetKeyOf(raw.RemoteAddr())
+	key := lim.subnetKeyOf(raw.RemoteAddr())
+	if lim.isAbandonedByFlood(raw, key) {
+		lim.abandoned.add(key.subnet)
+		lim.reject(raw)
+		return nil
+	}
+	c := &Conn{Conn: raw, limiter: lim}
 	c.setKey(key)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if lim.limits.BoundOutput {
