@@ -30,7 +30,7 @@ const (
 )
 
 // tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
-// sessions have ended. It does nothing if GOGC is set.
+// sessions have ended, and starts long collections early (gcTrigger). It does nothing if GOGC is set.
 func tuneGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -38,13 +38,20 @@ func tuneGC(ctx context.Context) {
 	ticker := time.NewTicker(heapPollInterval)
 	defer ticker.Stop()
 	var h heapTracker
+	var trigger gcTrigger
 	for current := 0; ; {
 		select {
 		case <-ticker.C:
+		case <-trigger.nextPoll():
+			trigger.collectIfDue()
+			continue
 		case <-ctx.Done():
 			return
 		}
-		percent, shrunk := h.observe(readHeapStats())
+		trigger.collectIfDue()
+		stats := readHeapStats()
+		percent, shrunk := h.observe(stats)
+		percent = trigger.addRunway(stats, percent)
 		if percent != current { // each change briefly stops the world
 			debug.SetGCPercent(percent)
 			current = percent
@@ -75,8 +82,10 @@ type heapStats struct {
 	liveBytes    uint64
 	objectBytes  uint64        // liveBytes, and the garbage and new objects since then
 	scannedBytes uint64        // of the heap, the stacks and the global variables, including those new objects
+	stackBytes   uint64        // the scanned part of the stacks
 	limitBytes   uint64        // Go's soft memory limit
 	gcTime       time.Duration // the CPU time of all collections so far
+	allocations  allocations
 }
 
 func readHeapStats() heapStats {
@@ -86,6 +95,7 @@ func readHeapStats() heapStats {
 		{Name: "/gc/gomemlimit:bytes"},
 		{Name: "/cpu/classes/gc/total:cpu-seconds"},
 		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/gc/scan/stack:bytes"},
 	}
 	metrics.Read(samples)
 	return heapStats{
@@ -94,6 +104,8 @@ func readHeapStats() heapStats {
 		limitBytes:   samples[2].Value.Uint64(),
 		gcTime:       time.Duration(samples[3].Value.Float64() * float64(time.Second)),
 		objectBytes:  samples[4].Value.Uint64(),
+		stackBytes:   samples[5].Value.Uint64(),
+		allocations:  readAllocations(),
 	}
 }
 
@@ -120,10 +132,11 @@ func (h *heapTracker) observe(s heapStats) (gcPercent int, shrunk bool) {
 	return s.gcPercent(h.busyPollsLeft > 0), shrunk
 }
 
+const wholePercent = 100
+
 func (s heapStats) gcPercent(isBusy bool) int {
-	const whole = 100
 	if s.liveBytes == 0 {
-		return whole
+		return wholePercent
 	}
 	growth := ordinaryGrowth(s.liveBytes)
 	if isBusy {
@@ -131,7 +144,7 @@ func (s heapStats) gcPercent(isBusy bool) int {
 		most := min(ordinaryGrowth(s.limitBytes), s.limitBytes/busyLimitDivisor)
 		growth = max(growth, min(growth+additional, most))
 	}
-	return int(growth * whole / s.liveBytes)
+	return int(growth * wholePercent / s.liveBytes)
 }
 
 // liveScannedBytes returns a lower bound. If garbage counted, it would raise the goal as fast as it fills the heap.

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"runtime"
+	"runtime/debug"
+	"testing"
+)
+
+func TestGCTrigger_AddsRunwayIfMarkingIsLongAndMemoryIsFree(t *testing.T) {
+	t.Parallel()
+	const gcPercent = 50
+	for name, c := range map[string]struct {
+		liveMiB, scannedMiB, stackMiB, limitMiB uint64
+		wantPercent                             int
+		wantAfterMiB                            uint64
+	}{
+		"plain keys":       {liveMiB: 80, scannedMiB: 40, limitMiB: 896, wantPercent: 210, wantAfterMiB: 36},
+		"connections":      {liveMiB: 60, stackMiB: 20, limitMiB: 896, wantPercent: 210, wantAfterMiB: 36},
+		"little is free":   {liveMiB: 80, scannedMiB: 40, limitMiB: 280, wantPercent: 100, wantAfterMiB: 36},
+		"large heap":       {liveMiB: 800, scannedMiB: 400, limitMiB: 8000, wantPercent: 100, wantAfterMiB: 360},
+		"no pointers":      {liveMiB: 80, scannedMiB: 1, limitMiB: 896, wantPercent: gcPercent},
+		"small node":       {liveMiB: 80, scannedMiB: 40, limitMiB: 192, wantPercent: gcPercent},
+		"beyond the limit": {liveMiB: 800, scannedMiB: 400, limitMiB: 896, wantPercent: gcPercent},
+		"no collection":    {scannedMiB: 40, limitMiB: 896, wantPercent: gcPercent},
+	} {
+		var trigger gcTrigger
+		got := trigger.addRunway(heapStats{
+			liveBytes: c.liveMiB << 20, scannedBytes: c.scannedMiB << 20, stackBytes: c.stackMiB << 20,
+			limitBytes: c.limitMiB << 20,
+		}, gcPercent)
+		if got != c.wantPercent || trigger.afterBytes != c.wantAfterMiB<<20 {
+			t.Errorf("%s: got GOGC %d and a collection after %d MiB, want %d and %d",
+				name, got, trigger.afterBytes>>20, c.wantPercent, c.wantAfterMiB)
+		}
+	}
+}
+
+func TestGCTrigger_KeepsRunwayWhileGarbageHidesScannedBytes(t *testing.T) {
+	t.Parallel()
+	var trigger gcTrigger
+	stats := heapStats{liveBytes: 80 << 20, scannedBytes: 10 << 20, limitBytes: 896 << 20}
+	trigger.addRunway(stats, 50)
+	stats.objectBytes = stats.liveBytes + 19<<20
+	for collections, want := range []int{210, 210, 50} {
+		stats.allocations.collections = uint64(collections)
+		if got := trigger.addRunway(stats, 50); got != want {
+			t.Errorf("after %d collections: got GOGC %d, want %d", collections, got, want)
+		}
+	}
+}
+
+func TestGCTrigger_DoesNotWakeIdleNode(t *testing.T) {
+	t.Parallel()
+	var trigger gcTrigger
+	stats := heapStats{liveBytes: 80 << 20, scannedBytes: 40 << 20, limitBytes: 896 << 20}
+	for allocated, want := range map[uint64]bool{100 << 10: false, 10 << 20: true} {
+		stats.allocations.bytes += allocated
+		trigger.addRunway(stats, 50)
+		if polls := trigger.nextPoll() != nil; polls != want {
+			t.Errorf("after allocations of %d bytes: polls: %t, want %t", allocated, polls, want)
+		}
+	}
+}
+
+// It is not parallel, because it turns the pacer off.
+func TestGCTrigger_CollectsAfterItsAllocations(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	runtime.GC()
+	trigger := gcTrigger{afterBytes: 32 << 20}
+	trigger.collectIfDue()
+	before := readAllocations().collections
+	for i, want := range []uint64{0, 1, 1, 2} {
+		runtime.KeepAlive(make([]byte, 19<<20))
+		trigger.collectIfDue()
+		if got := readAllocations().collections - before; got != want {
+			t.Errorf("after %d allocations: got %d collections, want %d", i+1, got, want)
+		}
+	}
+}
