@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // pageContinue is a page that opens another URL at once. A redirect would not do: browsers apply form-action to the
@@ -71,8 +72,11 @@ func (c *console) providerLogout(ctx context.Context, r *protocol.Request, req *
 		return idp.Logout{}
 	}
 	checked, err := c.service.Peek(ctx, req.Call)
+	if session.CodeOf(err) == session.CodeUnauthenticated {
+		return idp.Logout{}
+	}
 	if err != nil {
-		return idp.Logout{} // the logout that follows reports a failure
+		return idp.Logout{LookupErr: err}
 	}
 	return idp.Logout{Session: c.service.ProviderSessionOf(checked.ID), RedirectURI: r.Header.Get("Origin") + loginPath}
 }
@@ -83,7 +87,7 @@ func (c *console) loggedOut(ctx context.Context, req *adminRequest, atProvider i
 	switch {
 	case err != nil:
 		view := loginView{ReturnTo: Path, Providers: c.providerButtons()}
-		view.Problem = "You may still be logged in at your identity provider, which could not be reached. Log out there, too."
+		view.Problem = "You may still be logged in at your identity provider. Log out there, too."
 		return c.templates.render(http.StatusOK, req.templateData(pageLogin, view), false)
 	case location != "":
 		return c.continueAt(req, location)

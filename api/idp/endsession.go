@@ -13,9 +13,15 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
+// maxRevocations limits a provider's concurrent requests for the revocation of a token. One user gets half of them.
+const maxRevocations = 32
+
 // Logout describes the logout of a browser whose session has ended.
 type Logout struct {
-	Session *contract.ProviderSession // nil = the session is not from a provider
+	Session *contract.ProviderSession // nil = the session is not from a provider, or LookupErr is set
+	// LookupErr is why the session could not be read before it ended. Under overload, a logout can succeed after a read
+	// has been rejected.
+	LookupErr error
 	// RedirectURI is where the provider sends the browser afterwards, with the parameter state if State is not "". It
 	// must be registered there.
 	RedirectURI, State string
@@ -25,16 +31,19 @@ type Logout struct {
 // the browser must open; "" = none. The error means that the user may still be logged in at the provider. The log has
 // its cause.
 func LogOut(ctx context.Context, clients []*Client, l Logout) (location string, err error) {
+	if l.LookupErr != nil {
+		return "", reportFailedLookup(clients, l.LookupErr)
+	}
 	if l.Session == nil {
 		return "", nil
 	}
 	c, tokens := clientOf(clients, *l.Session)
-	if c == nil || (!c.login.EndSession && !c.login.RevokeToken) {
+	if c == nil || !c.passesLogoutOn() {
 		return "", nil
 	}
 	metadata, err := c.provider.cachedMetadata(ctx)
 	if err == nil && c.login.RevokeToken && tokens.RefreshToken != "" {
-		if err := c.revoke(ctx, metadata, tokens.RefreshToken); err != nil {
+		if err := c.revokeInSlot(ctx, metadata, l.Session, tokens.RefreshToken); err != nil {
 			c.provider.warn("cannot revoke the refresh token of a user who logged out; the token is deleted", err)
 		}
 	}
@@ -48,6 +57,21 @@ func LogOut(ctx context.Context, clients []*Client, l Logout) (location string, 
 		c.provider.warn("cannot log a user out at the identity provider", err)
 	}
 	return location, err
+}
+
+func (c *Client) passesLogoutOn() bool { return c.login.EndSession || c.login.RevokeToken }
+
+// reportFailedLookup warns for each provider that may have missed a logout. It returns the error of LogOut.
+func reportFailedLookup(clients []*Client, cause error) (err error) {
+	for _, c := range clients {
+		if c.passesLogoutOn() {
+			c.provider.warn("cannot pass a logout on to the identity provider, because its session could not be read", cause)
+		}
+		if c.login.EndSession {
+			err = cause
+		}
+	}
+	return err
 }
 
 // endSessionURL returns a request of OpenID Connect RP-Initiated Logout 1.0.
@@ -69,14 +93,26 @@ func (c *Client) endSessionURL(metadata *oidc.Provider, idToken string, l Logout
 	return to.String(), nil
 }
 
+// revokeInSlot is revoke with the provider's timeout, and within the user's share of its connections.
+func (c *Client) revokeInSlot(
+	ctx context.Context, metadata *oidc.Provider, ended *contract.ProviderSession, token string,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
+	defer cancel()
+	release, err := c.provider.revocations.Acquire(ctx, ended.User)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return c.revoke(ctx, metadata, token)
+}
+
 // revoke revokes a refresh token (RFC 7009).
 func (c *Client) revoke(ctx context.Context, metadata *oidc.Provider, token string) error {
 	endpoint, err := endpointOf(metadata, "revocation_endpoint")
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
-	defer cancel()
 	form := url.Values{"token": {token}, "token_type_hint": {"refresh_token"}}
 	inForm := authStyleOf(metadata) == oauth2.AuthStyleInParams
 	if inForm {

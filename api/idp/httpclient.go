@@ -13,8 +13,8 @@ import (
 const (
 	// maxResponseBytes limits each response of a provider.
 	maxResponseBytes = 1 << 20
-	// maxConnections limits the connections to one host of a provider. Any client can cause a token request.
-	maxConnections = 2 * maxRevalidations
+	// maxConnections limits the connections to one host of a provider. No kind of request can take those of another.
+	maxConnections = maxRedemptions + maxRevalidations + maxRevocations
 	// responseTTL is how long a response is cached. Any client can send tokens with unknown key IDs, and each would
 	// otherwise cause a request to the provider.
 	responseTTL = time.Second

@@ -1,16 +1,23 @@
 package idp_test
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/backchannel"
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const logoutPath = "/.hydrastore/logout"
@@ -94,6 +101,66 @@ func TestLogout_SaysIfProviderKeepsItsSession(t *testing.T) {
 	})
 	f.want(f.browser().logIn().post(logoutPath, ""), http.StatusOK, "You may still be logged in at your identity provider")
 	f.wantSessions(0)
+}
+
+func TestLogout_SaysIfOverloadHidesProvider(t *testing.T) {
+	t.Parallel()
+	for login, logout := range map[string]string{sitePath: logoutPath, consolePath: "/console/logout"} {
+		b := newFixture(t, withProviderLogout).browser()
+		b.setClaim("groups", []string{"operators"})
+		b.tryLogIn(login)
+		b.wantSessions(1)
+		b.service.SetHook(func(_ context.Context, method string, _ contract.Call) error {
+			if method == "Peek" {
+				return fairqueue.ErrOverloaded("requests")
+			}
+			return nil
+		})
+		if w := b.post(logout, ""); !strings.Contains(w.Body.String(), "may still be logged in at your identity provider") {
+			t.Errorf("%s: got status %d without a warning", logout, w.Code)
+		}
+		b.wantSessions(0)
+		if !strings.Contains(b.log.String(), "cannot pass a logout on") {
+			t.Errorf("%s: the log lacks a warning: %s", logout, &b.log)
+		}
+	}
+}
+
+func TestLogout_SlowRevocationsOfOneUserDelayNoLogin(t *testing.T) {
+	t.Parallel()
+	const logouts, share = 100, 16 // the logouts exceed the connections to a provider
+	f := newFixture(t, withProviderLogout)
+	for range logouts {
+		f.browser().logIn()
+	}
+	f.nodes = f.nodes[1:] // the one with f.providers
+	var arrived atomic.Int64
+	hanging, respond := context.WithCancel(t.Context())
+	f.provider.Change(func(b *idptest.Behaviour) {
+		b.BeforeResponse = func(r *http.Request) {
+			if r.URL.Path == "/revoke" {
+				arrived.Add(1)
+				<-hanging.Done()
+			}
+		}
+	})
+	list, err := f.service.ListSessions(t.Context(), operator, session.Filter{}, session.PageRequest{Limit: logouts})
+	f.must(err)
+	var revocations sync.WaitGroup
+	for _, s := range list.Items {
+		l := idp.Logout{Session: f.service.ProviderSessionOf(s.ID)}
+		revocations.Go(func() { _, _ = idp.LogOut(t.Context(), f.providers.Clients(), l) })
+	}
+	testutil.Eventually(t, "the first revocations", func() bool { return arrived.Load() >= share })
+	f.browser().logIn()
+	if got := arrived.Load(); got != share {
+		t.Errorf("got %d revocations at once, want %d", got, share)
+	}
+	respond()
+	revocations.Wait()
+	if got := f.provider.Grants(); got != 1 {
+		t.Errorf("got %d valid tokens, want only that of the last login", got)
+	}
 }
 
 func TestLogout_ReturnsOnlyToOwnSites(t *testing.T) {

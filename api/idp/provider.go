@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
 
@@ -42,6 +43,7 @@ type provider struct {
 	transport   boundedTransport
 	uncached    *http.Client // for requests that carry credentials. Their contexts need a deadline
 	redemptions *redemptionQueue
+	revocations *fairqueue.Semaphore // by user
 	warnings    loglimit.Limiter
 
 	mu           sync.Mutex
@@ -89,7 +91,7 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	cached := &http.Client{Transport: documents}
 	return &provider{
 		issuer: issuer, config: c, documents: documents, cached: cached, transport: transport,
-		redemptions: newRedemptionQueue(),
+		redemptions: newRedemptionQueue(), revocations: fairqueue.NewSemaphore(maxRevocations, "revocations of tokens"),
 		uncached: &http.Client{
 			Transport:     transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

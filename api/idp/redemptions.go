@@ -12,6 +12,9 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
+// maxRedemptions limits a provider's concurrent requests for authorization codes.
+const maxRedemptions = 32
+
 // maxKnownNetworks limits the networks for which a redemptionQueue remembers a login.
 const maxKnownNetworks = 1 << 14
 
@@ -34,11 +37,10 @@ type redemptionQueue struct {
 	pending                        map[netip.Addr]int                 // waiting and running requests by subnet; no zeros
 }
 
-// newRedemptionQueue returns a queue that leaves half of the connections to revalidation.
 func newRedemptionQueue() *redemptionQueue {
 	lastSubjects, _ := simplelru.NewLRU[netip.Addr, string](maxKnownNetworks, nil) // fails only for a size below 1
 	return &redemptionQueue{
-		slots: fairqueue.NewSemaphore(maxConnections/2, "logins at the identity provider"), lastSubjects: lastSubjects,
+		slots: fairqueue.NewSemaphore(maxRedemptions, "logins at the identity provider"), lastSubjects: lastSubjects,
 		pending: map[netip.Addr]int{},
 	}
 }

@@ -71,9 +71,9 @@ func (p *pageHandler) providerLogout(ctx context.Context, r *protocol.Request, r
 	if len(p.clients) == 0 {
 		return idp.Logout{}
 	}
-	checked, found, _ := p.currentSession(ctx, r) // the logout that follows reports a failure
+	checked, found, err := p.currentSession(ctx, r)
 	if !found {
-		return idp.Logout{}
+		return idp.Logout{LookupErr: err}
 	}
 	l := idp.Logout{Session: p.service.ProviderSessionOf(checked.ID), State: returnTo}
 	l.RedirectURI = cmp.Or(r.Header.Get("Origin"), r.Origin) + p.paths.Logout // the form is same-origin
