@@ -231,7 +231,7 @@ func TestAttributes_LargeOnesAreSharedByReadsAndChargedToWrites(t *testing.T) {
 		if shared := &first[0] == &second[0]; shared != want.shared {
 			t.Errorf("%d bytes: two reads share the value: %t, want %t", size, shared, want.shared)
 		}
-		l.mustWithRemovalWork(set(bytes.Repeat([]byte("y"), size)), want.work)
+		l.mustWithExtraWork(set(bytes.Repeat([]byte("y"), size)), want.work)
 		if !bytes.Equal(first, old) {
 			t.Errorf("%d bytes: a write has changed the result of an earlier read", size)
 		}

@@ -18,7 +18,7 @@ const (
 	groupBarriers    = "barriers"     // in no queue; see BarrierFlow
 	groupCluster     = "cluster"      // the nodes' own writes, such as queued touches, and those of operators
 	groupBackground  = "background"   // the nodes' writes that an application causes: incidents and reclassification
-	groupRemovals    = "removals"     // see WithRemovalWork
+	groupExpensive   = "expensive"    // see WithExtraWork
 )
 
 // Flow names the share of the log that a command uses. Groups have equal shares, and so do the owners within a group.

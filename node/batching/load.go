@@ -50,15 +50,15 @@ func declaredWork(ctx context.Context) time.Duration {
 	return work
 }
 
-type removalWorkKey struct{}
+type extraWorkKey struct{}
 
-// WithRemovalWork adds fsm.Machine.RemovalWork to the work of a Submit with the returned context. The leader holds back
+// WithExtraWork adds fsm.Machine.ExtraWork to the work of a Submit with the returned context. The leader holds back
 // whole groups for their work, so such commands form a group of their own, apart from ordinary logins and logouts.
-func WithRemovalWork(ctx context.Context, work time.Duration) context.Context {
-	return context.WithValue(ctx, removalWorkKey{}, work)
+func WithExtraWork(ctx context.Context, work time.Duration) context.Context {
+	return context.WithValue(ctx, extraWorkKey{}, work)
 }
 
-func declaredRemovalWork(ctx context.Context) time.Duration {
-	work, _ := ctx.Value(removalWorkKey{}).(time.Duration)
+func declaredExtraWork(ctx context.Context) time.Duration {
+	work, _ := ctx.Value(extraWorkKey{}).(time.Duration)
 	return work
 }

@@ -99,12 +99,12 @@ func (o *CommandOutbox) newPendingCommand(ctx context.Context, c *fsmpb.Command)
 		)
 	}
 	deadline, _ := ctx.Deadline()
-	flow, removalWork := o.config.Classify(c), declaredRemovalWork(ctx)
-	if removalWork > 0 {
-		flow.Group = groupRemovals
+	flow, extraWork := o.config.Classify(c), declaredExtraWork(ctx)
+	if extraWork > 0 {
+		flow.Group = groupExpensive
 	}
 	return &pendingCommand{
-		encoded: encoded, flow: flow, work: declaredWork(ctx) + removalWork, arrival: arrivalOf(ctx),
+		encoded: encoded, flow: flow, work: declaredWork(ctx) + extraWork, arrival: arrivalOf(ctx),
 		deadline: deadline, done: make(chan commandResult, 1),
 	}, nil
 }

@@ -132,7 +132,7 @@ func TestOutbox_LargeRemovalsAreNotInGroupOfLogouts(t *testing.T) {
 		b.MarkSent().Complete(1, make([]*fsmpb.Result, 1))
 	})
 	for _, work := range []time.Duration{0, time.Millisecond} {
-		ctx := batching.WithRemovalWork(t.Context(), work)
+		ctx := batching.WithExtraWork(t.Context(), work)
 		if _, _, err := o.Submit(ctx, write("revocations/ann", 10)); err != nil {
 			t.Fatal(err)
 		}

@@ -68,8 +68,8 @@ func (c *Core) CheckLogAvailable() error {
 // Submit sends a command through the log. If the state machine rejects it, Submit returns that error with the entry's
 // index. The command may have up to fsm.MaxCommandBytes.
 func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	if work := c.fsm.RemovalWork(command); work > 0 {
-		ctx = batching.WithRemovalWork(ctx, work)
+	if work := c.fsm.ExtraWork(command); work > 0 {
+		ctx = batching.WithExtraWork(ctx, work)
 	}
 	submit := c.submitUnchunked
 	if command.SizeVT() > c.config.CommandBytes {

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"time"
-
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -12,34 +10,6 @@ import (
 // node that submits a command estimates that work from its own state. A client can exceed the estimate by the sessions
 // that it creates meanwhile, but each of those costs it a write. Concurrent logins are all charged for the same
 // victim, although they evict successive ones.
-
-const (
-	// workPerRemoval is the processor time for removing one session. BenchmarkRevokeSessions measures 5 µs in a small
-	// state; the rest allows for a large one, and for the audit line.
-	workPerRemoval = 10 * time.Microsecond
-	// ordinaryRemovals need no estimate. They suffice for the logout of a browser that has visited two sites.
-	ordinaryRemovals = 3
-	// countersPerRemoval counters of the login throttle are scanned in the time of one removal.
-	countersPerRemoval = 250
-	// attributeBytesPerRemoval are merged, stored and sent to the submitting node in the time of one removal.
-	attributeBytesPerRemoval = 2 << 10
-)
-
-// RemovalWork estimates the processor time for the sessions that a command would remove now, or returns 0 if they are
-// few. It includes the scan for the throttle's counters that an unlock or a new password removes, and the copies of
-// attributes or preferences beyond the default limit. It omits Redis transactions, and the evictions of commands other
-// than logins and delegations.
-func (m *Machine) RemovalWork(c *fsmpb.Command) time.Duration {
-	if c.GetTransact() != nil {
-		return 0
-	}
-	message := c.KindMessage()
-	removals := withReadLock(m, func(s *state) int { return s.estimateRemovals(message, m.self()) })
-	if removals <= ordinaryRemovals {
-		return 0
-	}
-	return time.Duration(removals) * workPerRemoval
-}
 
 // RevocationBatchLen returns how many of ids belong in the next RevokeSessions, so that it removes about MaxRevokeIDs
 // sessions with the delegated ones. It is at least 1, unless ids is empty.
@@ -61,54 +31,20 @@ func (s *state) estimateRemovals(message any, node string) (removals int) {
 		for _, id := range c.GetIds() {
 			removals += s.sessions.removalsByID(id)
 		}
-	case *fsmpb.ResetAttempts, *fsmpb.SetPasswordByLink:
-		removals = s.throttleScanAsRemovals()
-	case *fsmpb.PutUser:
-		if c != nil && c.ResetAttempts != nil {
-			removals = s.throttleScanAsRemovals()
-		}
 	case *fsmpb.RevokeIdentity:
 		removals = s.sessions.removalsByIdentity(revokedIdentity(c))
 	case *fsmpb.CreateSession:
 		removals = s.removalsByKey(c.GetReplaces(), node) + s.sessions.removalsByID(c.GetRevokeId())
 		removals = max(removals, s.removalsByEviction(c, node)) // a login that removes a session needs no eviction
-		removals += s.attributeCopiesAsRemovals(c.GetReplaces(), node)
 	case *fsmpb.DelegateSession:
 		removals = max(s.removalsBySupersededKey(c.GetKeyHash(), node), s.removalsByDelegation(c, node))
 	case interface{ GetKeyHash() []byte }:
-		removals = s.removalsBySupersededKey(c.GetKeyHash(), node) + s.attributeCopiesAsRemovals(c.GetKeyHash(), node)
-	}
-	if c, ok := message.(*fsmpb.PatchPreferences); ok {
-		removals += s.preferenceCopiesAsRemovals(c.GetKeyHash(), node)
+		removals = s.removalsBySupersededKey(c.GetKeyHash(), node)
 	}
 	if c, ok := message.(interface{ GetCaller() *fsmpb.Caller }); ok {
 		removals += s.removalsBySupersededKey(c.GetCaller().GetKeyHash(), node)
 	}
 	return removals
-}
-
-func (s *state) throttleScanAsRemovals() int { return s.throttle.CounterCount() / countersPerRemoval }
-
-// attributeCopiesAsRemovals takes the key of a session whose attributes a short command rewrites or returns.
-func (s *state) attributeCopiesAsRemovals(hash []byte, node string) int {
-	slot, _ := s.findPresentedKey(hash, node)
-	if slot == 0 {
-		return 0
-	}
-	return blobCopiesAsRemovals(s.arena.Get(s.sessions.at(slot).attributes))
-}
-
-// preferenceCopiesAsRemovals is attributeCopiesAsRemovals for the preferences of the session's user.
-func (s *state) preferenceCopiesAsRemovals(hash []byte, node string) int {
-	slot, _ := s.findPresentedKey(hash, node)
-	if slot == 0 {
-		return 0
-	}
-	return blobCopiesAsRemovals(s.arena.Get(s.users.at(s.sessions.at(slot).user).preferences))
-}
-
-func blobCopiesAsRemovals(blob []byte) int {
-	return max(0, len(blob)-contract.DefaultAttributesBytes) / attributeBytesPerRemoval
 }
 
 // removalsWith returns the number of sessions that end with the one in slot, which may be 0.

@@ -35,7 +35,7 @@ func revokeIDs(ids []session.ID) *fsmpb.Command {
 	return revokeMany(c)
 }
 
-func TestRemovalWork_IsProportionalToRemovedSessions(t *testing.T) {
+func TestExtraWork_IsProportionalToRemovedSessions(t *testing.T) {
 	t.Parallel()
 	const newKey = 100_000
 	first, firstKey := bytesOf(idOf(1)), bytesOf(keyOf(1))
@@ -68,14 +68,14 @@ func TestRemovalWork_IsProportionalToRemovedSessions(t *testing.T) {
 		for delegated, want := range map[int]time.Duration{2: 0, 3: 40 * time.Microsecond, 64: 650 * time.Microsecond} {
 			l := newLog(t, fsm.Options{})
 			l.loginWithDelegations(1, delegated)
-			if got := l.m.RemovalWork(create(trustedLogin(newKey, "ann"))); got != 0 {
+			if got := l.m.ExtraWork(create(trustedLogin(newKey, "ann"))); got != 0 {
 				t.Errorf("a login that removes nothing: got %v", got)
 			}
 			if c.before != nil {
 				l.must(c.before)
 				l.clock += 50_000 // beyond the grace period of a rotation
 			}
-			if got := l.m.RemovalWork(c.command); got != want {
+			if got := l.m.ExtraWork(c.command); got != want {
 				t.Errorf("%s, %d delegated sessions: got %v, want %v", name, delegated, got, want)
 			}
 			l.apply(c.command)
@@ -98,16 +98,16 @@ func evictingLimits(n uint32) map[string]*fsmpb.Command {
 	}
 }
 
-// mustWithRemovalWork checks the estimate for a command, and applies it.
-func (l *log) mustWithRemovalWork(c *fsmpb.Command, want time.Duration) {
+// mustWithExtraWork checks the estimate for a command, and applies it.
+func (l *log) mustWithExtraWork(c *fsmpb.Command, want time.Duration) {
 	l.t.Helper()
-	if got := l.m.RemovalWork(c); got != want {
+	if got := l.m.ExtraWork(c); got != want {
 		l.t.Errorf("got the work %v, want %v", got, want)
 	}
 	l.must(c)
 }
 
-func TestRemovalWork_CountsEvictionsBySharedLimits(t *testing.T) {
+func TestExtraWork_CountsEvictionsBySharedLimits(t *testing.T) {
 	t.Parallel()
 	for name, limit := range evictingLimits(2) {
 		t.Run(name, func(t *testing.T) {
@@ -119,19 +119,19 @@ func TestRemovalWork_CountsEvictionsBySharedLimits(t *testing.T) {
 				l.must(delegate(delegation(1, 2+child)))
 			}
 			l.clock++
-			l.mustWithRemovalWork(create(at(1, trustedLogin(100, "bob"))), 0) // the limit has room
+			l.mustWithExtraWork(create(at(1, trustedLogin(100, "bob"))), 0) // the limit has room
 			replacement := at(1, trustedLogin(101, "bob"))
 			replacement.Replaces = bytesOf(keyOf(100))
-			l.mustWithRemovalWork(create(replacement), 0)
+			l.mustWithExtraWork(create(replacement), 0)
 			wantActive(l, 1, 65, 65)
-			l.mustWithRemovalWork(create(at(1, trustedLogin(102, "cy"))), 650*time.Microsecond)
+			l.mustWithExtraWork(create(at(1, trustedLogin(102, "cy"))), 650*time.Microsecond)
 			wantActive(l, 1, 65, 0)
-			l.mustWithRemovalWork(create(at(1, trustedLogin(103, "di"))), 0) // evicts an ordinary session
+			l.mustWithExtraWork(create(at(1, trustedLogin(103, "di"))), 0) // evicts an ordinary session
 		})
 	}
 }
 
-func TestRemovalWork_CountsEvictionsByUserQuota(t *testing.T) {
+func TestExtraWork_CountsEvictionsByUserQuota(t *testing.T) {
 	t.Parallel()
 	for name, grow := range map[string]func(n int) *fsmpb.Command{
 		"login":      func(n int) *fsmpb.Command { return create(trustedLogin(n, "ann")) },
@@ -144,20 +144,20 @@ func TestRemovalWork_CountsEvictionsByUserQuota(t *testing.T) {
 			logInAll(l, "ann", 1000, 1000)
 			l.loginWithDelegations(1, contract.MaxDelegatedSessions)
 			logInAll(l, "ann", 66, smallQuota-1)
-			l.mustWithRemovalWork(grow(1001), 0) // evicts an ordinary session
+			l.mustWithExtraWork(grow(1001), 0) // evicts an ordinary session
 			wantActive(l, 1000, 1000, 0)
-			l.mustWithRemovalWork(grow(1002), 650*time.Microsecond)
+			l.mustWithExtraWork(grow(1002), 650*time.Microsecond)
 			wantActive(l, 1, 65, 0)
 		})
 	}
 }
 
-func TestRemovalWork_FollowsLimitOfIdentityRevocation(t *testing.T) {
+func TestExtraWork_FollowsLimitOfIdentityRevocation(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.loginWithDelegations(20, contract.MaxDelegatedSessions)
 	revocation := endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: system()})
-	got := l.m.RemovalWork(revocation)
+	got := l.m.ExtraWork(revocation)
 	if r := l.must(revocation); !r.More || got != time.Duration(r.GetCount())*10*time.Microsecond {
 		t.Errorf("got %v for the result %v", got, r)
 	}
@@ -181,20 +181,20 @@ func BenchmarkRevokeSessions(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		revocation := revokeIDs(l.loginWithDelegations(fsm.MaxRevokeIDs, 0))
-		declared = l.m.RemovalWork(revocation)
+		declared = l.m.ExtraWork(revocation)
 		b.StartTimer()
 		l.must(revocation)
 	}
 	b.ReportMetric(float64(declared.Nanoseconds()), "declared-ns/op")
 }
 
-func TestRemovalWork_CountsScanOfThrottleCounters(t *testing.T) {
+func TestExtraWork_CountsScanOfThrottleCounters(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	unlock := &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{
 		ResetAttempts: &fsmpb.ResetAttempts{User: "ann", UserHash: 1, Caller: system()},
 	}}
-	l.mustWithRemovalWork(unlock, 0)
+	l.mustWithExtraWork(unlock, 0)
 	for i := range 1000 { // at least two counters each
 		l.must(try(fmt.Sprintf("10.%d.%d.1", i/250, i%250), uint32(i)))
 	}
@@ -203,16 +203,16 @@ func TestRemovalWork_CountsScanOfThrottleCounters(t *testing.T) {
 		{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{Name: "ann", ResetAttempts: new(uint32(1))}}},
 		{Kind: &fsmpb.Command_SetPasswordByLink{SetPasswordByLink: &fsmpb.SetPasswordByLink{User: "ann", UserHash: 1}}},
 	} {
-		if got, want := l.m.RemovalWork(c), 80*time.Microsecond; got < want {
+		if got, want := l.m.ExtraWork(c), 80*time.Microsecond; got < want {
 			t.Errorf("%v: got %v, want at least %v", c, got, want)
 		}
 	}
-	if got := l.m.RemovalWork(&fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{}}}); got != 0 {
+	if got := l.m.ExtraWork(&fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{}}}); got != 0 {
 		t.Errorf("a change without a reset: got %v, want 0", got)
 	}
 }
 
-func TestRemovalWork_CountsCopiesOfLargePreferences(t *testing.T) {
+func TestExtraWork_CountsCopiesOfLargePreferences(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(create(trustedLogin(1, "ann")))
@@ -222,6 +222,6 @@ func TestRemovalWork_CountsCopiesOfLargePreferences(t *testing.T) {
 			Changes: []*fsmpb.AttributeChange{{Name: name, Value: bytes.Repeat([]byte("1"), size)}},
 		}}}
 	}
-	l.mustWithRemovalWork(set("large", 60_000), 0) // the command's own bytes are charged
-	l.mustWithRemovalWork(set("small", 1), 210*time.Microsecond)
+	l.mustWithExtraWork(set("large", 60_000), 0) // the command's own bytes are charged
+	l.mustWithExtraWork(set("small", 1), 210*time.Microsecond)
 }
