@@ -47,6 +47,7 @@ type pressureRow struct {
 	Idle           bystanderStats `json:"bystanders_idle"` // before the first case
 	PeakMemory     int64          `json:"peak_memory_bytes"`
 	MemoryMiB      int            `json:"memory_limit_mib"` // of Hydrastore
+	Steal          float64        `json:"steal_percent"`    // see stealDuring
 }
 
 // measurePressure runs the chosen cases. If they are all, it also measures the state's lock.
@@ -87,8 +88,9 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 			if c.behindProxy {
 				limited.settings = append(limited.settings, "--api-trusted-proxies=127.0.0.1/32")
 			}
-			err := o.pressure.withBystanders(ctx, limited, name, func(p *target, b *bystanderProcess) error {
-				return o.pressure.measureCase(ctx, c, p, b, &row)
+			err := o.pressure.withBystanders(ctx, limited, name, func(p *target, b *bystanderProcess) (err error) {
+				row.Steal, err = stealDuring(func() error { return o.pressure.measureCase(ctx, c, p, b, &row) })
+				return err
 			})
 			if err != nil {
 				return fmt.Errorf("%s on %s: %w", c.name, name, err)
@@ -229,8 +231,8 @@ func connectCallers(ctx context.Context, n int, newCaller callerFactory) []*call
 // printPressure writes a Markdown table, and the first error of each row that has one.
 func printPressure(w io.Writer, all []pressureRow) {
 	fmt.Fprintln(w, "| case | servers | capacity/s | offered/s | goodput/s | shared capacity/s | unknown "+
-		"| others' errors | application p99 ms | site p99 ms | slowest login ms | peak MiB |")
-	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
+		"| others' errors | application p99 ms | site p99 ms | slowest login ms | peak MiB | steal % |")
+	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
 	cell := func(format string, value, base float64) string {
 		if base == 0 {
 			return fmt.Sprintf(format, value)
@@ -243,11 +245,11 @@ func printPressure(w io.Writer, all []pressureRow) {
 		if r.SharedCapacity > 0 {
 			shared = fmt.Sprintf("%.0f (%.2f×)", r.SharedCapacity, r.Goodput/r.SharedCapacity)
 		}
-		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %s | %s | %s | %d of %d |\n",
+		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %s | %s | %s | %d of %d | %.0f |\n",
 			r.Case, r.Peer, r.Capacity, cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), shared,
 			r.Unknown, r.Sent, seen.Errors,
 			cell("%.1f", seen.ApplicationP99, r.Idle.ApplicationP99), cell("%.1f", seen.SiteP99, r.Idle.SiteP99),
-			cell("%.0f", seen.SlowestLogin, r.Idle.SlowestLogin), r.PeakMemory>>20, r.MemoryMiB)
+			cell("%.0f", seen.SlowestLogin, r.Idle.SlowestLogin), r.PeakMemory>>20, r.MemoryMiB, r.Steal)
 	}
 	for _, r := range all {
 		if r.Bystanders.FirstError != "" {
