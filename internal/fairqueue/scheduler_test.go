@@ -43,16 +43,16 @@ func TestCostCheckpoint_OnlyOtherWorkExtendsSlices(t *testing.T) {
 	}
 }
 
-// Time is simulated.
-func TestTurns_MinimumRateFollowsCPUShare(t *testing.T) {
+// Time is simulated. The second pass through the run queue is a rest, which exceeds its limit by 16 ms.
+func TestTurns_ExtensionFollowsCPUShareAndMinimumRateDoesNot(t *testing.T) {
 	t.Parallel()
-	const perSlice = 16
-	for cpus, further := range map[float64]int64{4: 16, 1: 16, 0.5: 8, 0: 4} {
+	const perSlice, forMinimumRate = 16, 4
+	for cpus, sliceMS := range map[float64]int64{4: 5, 1: 5, 0.5: 3, 0: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			passed := make(chan struct{})
-			defer close(passed)
 			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice})
 			turns.SetScheduler(fairqueue.SchedulerWithCPUs(cpus, func() { <-passed }))
+			defer close(passed)
 			var started atomic.Int64
 			for range 10 * perSlice {
 				go func() {
@@ -61,11 +61,14 @@ func TestTurns_MinimumRateFollowsCPUShare(t *testing.T) {
 					}
 				}()
 			}
-			time.Sleep(time.Second)
-			passed <- struct{}{}
-			synctest.Wait()
-			if got, want := started.Load(), perSlice+further; got != want {
-				t.Errorf("with %v CPUs, %d computations have started, want %d", cpus, got, want)
+			for _, pass := range []time.Duration{time.Second, 17 * time.Millisecond} {
+				time.Sleep(pass)
+				started.Store(0)
+				passed <- struct{}{}
+				synctest.Wait()
+			}
+			if got, want := started.Load(), sliceMS*perSlice+forMinimumRate; got != want {
+				t.Errorf("with %v CPUs, %d computations have started after the rest, want %d", cpus, got, want)
 			}
 		})
 	}

@@ -75,7 +75,7 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 		s = simulatedScheduler(yield)
 	}
 	slice := t.continueSlice(from, s)
-	if overdue := t.turnsDueIn(time.Since(heldSince), s); overdue > 0 {
+	if overdue := t.turnsDueIn(time.Since(heldSince)); overdue > 0 {
 		t.slots.startWithoutSlot(overdue)
 	}
 	t.slots.release(path[0], slice)
@@ -86,9 +86,8 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 // it. A longer delay starts no more.
 const minRatePeriod = 64 * time.Millisecond
 
-func (t *Turns) turnsDueIn(d time.Duration, s scheduler) int {
-	delay := s.processTime(min(d, minRatePeriod))
-	return int(delay * time.Duration(t.config.PerSlice) / minRatePeriod)
+func (t *Turns) turnsDueIn(d time.Duration) int {
+	return int(min(d, minRatePeriod) * time.Duration(t.config.PerSlice) / minRatePeriod)
 }
 
 // continueSlice adds a turn to the slot's time slice, and returns the slice for the slot's next holder. from is nil if
