@@ -15,7 +15,7 @@ const (
 	longMarkBytes = 4 << 20
 	// The runway takes at most this part of the memory that is free at the ordinary goal.
 	freeMemoryDivisor = 4
-	minRunway         = 32 << 20  // more than a password hash with the default parameters
+	minRunway         = 64 << 20  // a node with less to spare needs its free memory for connections
 	maxRunway         = 128 << 20 // unless the heap may grow by more between collections
 	// triggerPercent of the ordinary growth starts a collection. Go's own trigger is between 70 and 95 %.
 	triggerPercent      = 90

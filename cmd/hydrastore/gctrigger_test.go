@@ -16,10 +16,10 @@ func TestGCTrigger_AddsRunwayIfMarkingIsLongAndMemoryIsFree(t *testing.T) {
 	}{
 		"plain keys":       {liveMiB: 80, scannedMiB: 40, limitMiB: 896, wantPercent: 210, wantAfterMiB: 36},
 		"connections":      {liveMiB: 60, stackMiB: 20, limitMiB: 896, wantPercent: 210, wantAfterMiB: 36},
-		"little is free":   {liveMiB: 80, scannedMiB: 40, limitMiB: 280, wantPercent: 100, wantAfterMiB: 36},
+		"little is free":   {liveMiB: 80, scannedMiB: 40, limitMiB: 376, wantPercent: 130, wantAfterMiB: 36},
 		"large heap":       {liveMiB: 800, scannedMiB: 400, limitMiB: 8000, wantPercent: 100, wantAfterMiB: 360},
 		"no pointers":      {liveMiB: 80, scannedMiB: 1, limitMiB: 896, wantPercent: gcPercent},
-		"small node":       {liveMiB: 80, scannedMiB: 40, limitMiB: 192, wantPercent: gcPercent},
+		"small node":       {liveMiB: 80, scannedMiB: 40, limitMiB: 375, wantPercent: gcPercent},
 		"beyond the limit": {liveMiB: 800, scannedMiB: 400, limitMiB: 896, wantPercent: gcPercent},
 		"no collection":    {scannedMiB: 40, limitMiB: 896, wantPercent: gcPercent},
 	} {
