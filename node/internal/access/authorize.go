@@ -147,6 +147,7 @@ func (a *Authorizer) AuthorizeWrite(ctx context.Context, c contract.Call, needed
 	if record, ok := a.keys.Session(c.Key); ok && isValidAt(c, record) && !IsAddressMismatch(record, c.Address) {
 		p := &Principal{call: c, record: record, hash: c.Key.Hash(), superseded: a.keys.SupersededAtArrival(ctx, c)}
 		if p.Has(needed) {
+			c.MarkAuthenticated(holderOf(&p.record))
 			return p, nil
 		}
 	}
