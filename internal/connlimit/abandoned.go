@@ -93,10 +93,11 @@ func (r recentlyAbandoned) isPenalized() bool {
 	return r.ofSubnet >= minSubnetAbandoned || r.ofClient >= minClientAbandoned
 }
 
-func (a *abandonedRequests) isFlooding(subnet netip.Addr) bool {
+// ofClient returns recentlyAbandoned.ofClient.
+func (a *abandonedRequests) ofClient(subnet netip.Addr) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.recentLocked(subnet).ofClient >= minClientAbandoned
+	return a.recentLocked(subnet).ofClient
 }
 
 // admits reports whether subnet may open another connection. A rejection counts as an abandoned request, or it would
@@ -153,7 +154,7 @@ func (c *Conn) watchForAbandonment() {
 // isAbandonedByFlood reports whether a new connection is a flood's, and its client has already left. Its request would
 // be canceled anyway. Closing it now saves a goroutine, the parsing, the handler and a line in the log.
 func (lim *Limiter) isAbandonedByFlood(raw net.Conn, key subnetKey) bool {
-	return !key.trusted && lim.abandoned.isFlooding(key.subnet) && socket.HasPeerClosed(raw)
+	return lim.isFlooding(key) && socket.HasPeerClosed(raw)
 }
 
 // countAbandoned records that the client has left before its response began.
@@ -165,8 +166,20 @@ func (c *Conn) countAbandoned() {
 
 // IsFlooding reports whether the connection's subnet takes part in a flood of abandoned requests. That needs more of
 // them than a penalty, which an office can reach beside another client's flood.
-func (c *Conn) IsFlooding() bool {
-	return !c.isProxy() && c.limiter.abandoned.isFlooding(c.key.Load().subnet)
+func (c *Conn) IsFlooding() bool { return c.limiter.isFlooding(*c.key.Load()) }
+
+// isFlooding requires a client with a key to be a flood by itself. Otherwise any other client could supply the port's
+// count, and so cancel the logouts of a service that does not wait for their responses.
+func (lim *Limiter) isFlooding(key subnetKey) bool {
+	if key.trusted {
+		return false
+	}
+	abandoned := lim.abandoned.ofClient(key.subnet)
+	if abandoned < minClientAbandoned {
+		return false
+	}
+	_, isAuthenticated := lim.limits.Authenticated.Path(key.subnet)
+	return !isAuthenticated || abandoned >= minPortAbandoned
 }
 
 // awaitPenalty follows the first input of a connection.

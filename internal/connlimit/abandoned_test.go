@@ -123,6 +123,22 @@ func TestAbandonedRequests_OfficeBesideFloodIsNotFlooding(t *testing.T) {
 	})
 }
 
+func TestAbandonedRequests_ClientWithKeyFloodsOnlyByItself(t *testing.T) {
+	t.Parallel()
+	const server = "198.51.100.1"
+	for requests, want := range map[int]bool{255: false, 256: true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPort(t, connlimit.Limits{Total: 1000})
+			p.connect("login", server).MarkAuthenticated("shop")
+			p.sendRequests(floodAddress, floodRequests, leave)
+			p.sendRequests(server, requests, leave)
+			if got := p.connect("logout", server).IsFlooding(); got != want {
+				t.Errorf("after %d abandoned requests: floods: %t, want %t", requests, got, want)
+			}
+		})
+	}
+}
+
 func TestAbandonedRequests_SubnetsOfOneClientShareItsWaiters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
