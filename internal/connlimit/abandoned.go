@@ -12,7 +12,7 @@ import (
 
 // Turns slow a flood down only if it waits for its responses. One that disconnects instead keeps its rate, and each of
 // its requests costs a whole connection. So the new connections of a subnet that abandons requests take slow turns, and
-// while many of them wait, further ones are closed at once. A node that keeps up closes none whose client waits.
+// while many of them wait, further ones are closed at once. A node that keeps up closes only abandoned ones.
 
 const (
 	// abandonWindow is the period in which abandoned requests are counted. They are remembered for one more.
@@ -153,6 +153,7 @@ func (c *Conn) watchForAbandonment() {
 
 // isAbandonedByFlood reports whether a new connection is a flood's, and its client has already left. Its request would
 // be canceled anyway. Closing it now saves a goroutine, the parsing, the handler and a line in the log.
+// A half-close counts as leaving, as it does for net/http.
 func (lim *Limiter) isAbandonedByFlood(raw net.Conn, key subnetKey) bool {
 	return lim.isFlooding(key) && socket.HasPeerClosed(raw)
 }
