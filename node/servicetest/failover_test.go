@@ -93,6 +93,7 @@ func TestFailover_LosesWritesWithoutWaitReplicas(t *testing.T) {
 func TestFailover_RedisCluster(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t)
+	do(t, c.EnableFastFailover(t.Context()))
 	for _, replicas := range []int{0, 1} {
 		l := startLedger(t, redis.Config{
 			Cluster: c.Addresses()[:2], WaitReplicas: replicas, Timeout: time.Second, DialTimeout: time.Second,

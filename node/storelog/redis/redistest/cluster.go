@@ -4,6 +4,7 @@ package redistest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -18,8 +19,12 @@ import (
 
 const slots = 16384
 
-// NodeTimeout is the cluster-node-timeout of a Cluster.
-const NodeTimeout = 3 * time.Second
+// The values of cluster-node-timeout, in milliseconds. Redis 7.0 abandons a CLUSTER MEET after that time and never
+// repeats it, so a stall on a busy machine would leave a new cluster incomplete for good.
+const (
+	initialNodeTimeout  = "60000" // beyond waitTimeout
+	failoverNodeTimeout = "3000"
+)
 
 // Cluster is a Redis Cluster.
 type Cluster struct {
@@ -27,8 +32,7 @@ type Cluster struct {
 	Replicas []*Server // one per master in the same order, or none
 }
 
-// StartReplicated is StartCluster with one replica per master, which is promoted when the master has been down for a
-// few seconds.
+// StartReplicated is StartCluster with one replica per master. A test that needs a failover calls EnableFastFailover.
 func StartReplicated(ctx context.Context, dir string, n int) (*Cluster, error) {
 	c, err := StartCluster(ctx, dir, n)
 	if err != nil {
@@ -68,7 +72,7 @@ func startMember(ctx context.Context, dir string) (*Server, error) {
 	return start(ctx, instance{dir: dir}, func(port string) []string {
 		return append(listen("", port),
 			"save \"\"", "appendonly yes", "appendfsync always", "cluster-enabled yes", "cluster-port "+bus,
-			"cluster-node-timeout "+strconv.FormatInt(NodeTimeout.Milliseconds(), 10), "cluster-replica-validity-factor 0",
+			"cluster-node-timeout "+initialNodeTimeout, "cluster-replica-validity-factor 0",
 			userLine(redis.Permissions+" "+redis.ClusterPermissions+" "+redis.WaitPermissions),
 		)
 	})
@@ -139,42 +143,79 @@ func (c *Cluster) replicate(ctx context.Context, dir string) error {
 	return c.Await(ctx)
 }
 
-// Await waits until all members report cluster_state:ok and all replicas are in sync.
-func (c *Cluster) Await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
+// EnableFastFailover has a replica promoted once its master has been down for a few seconds. The setting survives
+// Server.Resume.
+func (c *Cluster) EnableFastFailover(ctx context.Context) error {
+	const setting = "cluster-node-timeout"
 	for _, s := range c.members() {
 		r := goredis.NewClient(s.options())
 		defer r.Close()
-		err := eventually(ctx, func() bool {
-			info, err := r.ClusterInfo(ctx).Result()
-			if err != nil || !strings.Contains(info, "cluster_state:ok") {
-				return false
-			}
-			if !strings.Contains(info, "cluster_known_nodes:"+strconv.Itoa(len(c.members()))) {
-				return false
-			}
-			return s.HasInfoLine(ctx, "role:master") || s.HasInfoLine(ctx, "master_link_status:up")
-		})
-		if err != nil {
-			return fmt.Errorf("wait for the cluster: %w", err)
+		if err := r.ConfigSet(ctx, setting, failoverNodeTimeout).Err(); err != nil {
+			return fmt.Errorf("set the node timeout: %w", err)
+		}
+		if err := s.Rewrite(setting+" "+initialNodeTimeout, setting+" "+failoverNodeTimeout); err != nil {
+			return fmt.Errorf("store the node timeout: %w", err)
 		}
 	}
-	return eventually(ctx, func() bool { // all members know each other's roles
-		masters := 0
-		for _, s := range c.members() {
-			if s.HasInfoLine(ctx, "role:master") {
-				masters++
-			}
-			r := goredis.NewClient(s.options())
-			defer r.Close()
-			nodes, err := r.ClusterNodes(ctx).Result()
-			if err != nil || strings.Count(nodes, "slave ") != len(c.Replicas) || strings.Contains(nodes, "fail") {
-				return false
-			}
+	return c.Await(ctx)
+}
+
+// Await waits until all members report cluster_state:ok and know each other's roles, and all replicas are in sync. Its
+// error says what was still missing.
+func (c *Cluster) Await(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	var missing error
+	err := eventually(ctx, func() bool {
+		err := c.checkSettled(ctx)
+		if ctx.Err() == nil {
+			missing = err
 		}
-		return masters == len(c.Masters)
+		return err == nil
 	})
+	if err != nil {
+		return fmt.Errorf("wait for the cluster: %w", errors.Join(err, missing))
+	}
+	return nil
+}
+
+func (c *Cluster) checkSettled(ctx context.Context) error {
+	masters := 0
+	for _, s := range c.members() {
+		if err := c.checkView(ctx, s); err != nil {
+			return fmt.Errorf("%s: %w", s.Address(), err)
+		}
+		switch {
+		case s.HasInfoLine(ctx, "role:master"):
+			masters++
+		case !s.HasInfoLine(ctx, "master_link_status:up"):
+			return fmt.Errorf("%s is not in sync with its master", s.Address())
+		}
+	}
+	if masters != len(c.Masters) {
+		return fmt.Errorf("%d members are masters, want %d", masters, len(c.Masters))
+	}
+	return nil
+}
+
+// checkView checks what one member knows about the cluster.
+func (c *Cluster) checkView(ctx context.Context, s *Server) error {
+	r := goredis.NewClient(s.options())
+	defer r.Close()
+	info, err := r.ClusterInfo(ctx).Result()
+	if err != nil {
+		return err
+	}
+	nodes, err := r.ClusterNodes(ctx).Result()
+	switch {
+	case err != nil:
+		return err
+	case !strings.Contains(info, "cluster_state:ok"):
+		return fmt.Errorf("the cluster is down:\n%s", nodes)
+	case strings.Count(nodes, "master ") != len(c.Masters), strings.Count(nodes, "slave ") != len(c.Replicas):
+		return fmt.Errorf("want %d healthy masters and %d replicas:\n%s", len(c.Masters), len(c.Replicas), nodes)
+	}
+	return nil
 }
 
 func (c *Cluster) members() []*Server { return slices.Concat(c.Masters, c.Replicas) }
