@@ -103,7 +103,10 @@ func (s *Server) Serve(l net.Listener) error {
 	s.mu.Lock()
 	s.listeners = append(s.listeners, l)
 	s.mu.Unlock()
-	limits := connlimit.BacklogConfig{Size: min(s.config.MaxConnections, maxBacklog), Timeout: s.config.RequestTimeout}
+	limits := connlimit.BacklogConfig{
+		Size: min(s.config.MaxConnections, maxBacklog), Timeout: s.config.RequestTimeout,
+		Reserved: s.config.MaxConnections - s.shares.max,
+	}
 	backlog := s.connections.NewBacklog(limits, s.startConn)
 	defer backlog.Close()
 	for !s.draining.Load() {

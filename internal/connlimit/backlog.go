@@ -21,34 +21,41 @@ const connectionCost = 250 * time.Microsecond
 //
 // Connections start in time slices, because a client that does not wait for its replies is slowed down nowhere else.
 // Those of a trusted proxy are exempt: the Backlog cannot tell its clients apart, so it would delay them all.
+//
+// A client that fills the port gets one connection every 2 ms, unless they wait for long; see reconnect.go.
 type Backlog struct {
 	limiter *Limiter
 	config  BacklogConfig
 	done    chan struct{} // closed when the goroutine has ended
 
 	mu      sync.Mutex
-	changed sync.Cond // signaled by Push and Close
+	changed sync.Cond // signaled by Push and Close, and when a client leaves paced
 	waiting fairqueue.Queue[string, acceptedConn]
+	paced   map[string]bool // the clients within a reconnectInterval
 	closed  bool
 }
 
 type acceptedConn struct {
 	net.Conn
-	at time.Time
+	client string
+	at     time.Time
 }
 
-// BacklogConfig configures a Backlog. Both fields must be positive.
+// BacklogConfig configures a Backlog. Size and Timeout must be positive.
 type BacklogConfig struct {
 	Size int // how many connections can wait beyond Limits.Total
 	// Timeout is the wait after which a connection is closed unread if its client has left. Until then it is served,
 	// because a client may send writes without reading their replies.
 	Timeout time.Duration
+	// Reserved is the part of Limits.Total that the server keeps free for connections before their authentication. The
+	// port counts as full without it.
+	Reserved int
 }
 
 // NewBacklog returns an empty Backlog. Its goroutine calls serve with each connection that the Limiter admits, so serve
 // must not block. The caller must call Close.
 func (lim *Limiter) NewBacklog(c BacklogConfig, serve func(*Conn)) *Backlog {
-	b := &Backlog{limiter: lim, config: c, done: make(chan struct{})}
+	b := &Backlog{limiter: lim, config: c, done: make(chan struct{}), paced: map[string]bool{}}
 	b.changed.L = &b.mu
 	go b.run(serve)
 	return b
@@ -65,7 +72,7 @@ func (b *Backlog) Push(raw net.Conn) {
 	if free := lim.limits.Total - int(lim.open.Load()); b.waiting.Len() >= b.config.Size+free {
 		b.rejectWaitingLocked(b.waiting.Victim(path, connectionCost, rand.IntN))
 	}
-	item := b.waiting.Push(path, connectionCost, acceptedConn{Conn: raw, at: time.Now()})
+	item := b.waiting.Push(path, connectionCost, acceptedConn{Conn: raw, client: path[0], at: time.Now()})
 	if b.closed {
 		b.rejectWaitingLocked(item)
 	}
@@ -103,6 +110,7 @@ func (b *Backlog) run(serve func(*Conn)) {
 		}
 		serve(conn)
 		if !conn.isProxy() {
+			b.paceClientOf(accepted)
 			checkpoint(connectionCost)
 		}
 	}
@@ -112,13 +120,13 @@ func (b *Backlog) run(serve func(*Conn)) {
 func (b *Backlog) next() (acceptedConn, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.waiting.Len() == 0 {
-		if b.closed {
-			return acceptedConn{}, false
+	for !b.closed {
+		item := b.waiting.NextInGroup(func(client string) bool { return !b.paced[client] })
+		if item != nil {
+			b.waiting.Serve(item)
+			return item.Value, true
 		}
 		b.changed.Wait()
 	}
-	item := b.waiting.Next()
-	b.waiting.Serve(item)
-	return item.Value, true
+	return acceptedConn{}, false
 }

@@ -82,6 +82,7 @@ type Limiter struct {
 	forwarded   forwardedRequests
 	requests    int                // connections with isRequest
 	allocations counts[netip.Addr] // connections by Conn.allocation
+	shares      portShares
 }
 
 type subnetKey struct {
@@ -98,7 +99,7 @@ func New(limits Limits) *Limiter {
 		limits.Authenticated = fairqueue.NewAuthenticatedSubnets()
 	}
 	lim := &Limiter{
-		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{},
+		limits: limits, started: time.Now(), subnets: map[subnetKey]*list.List{}, shares: portShares{total: limits.Total},
 		longTurns:    newTurnPools(fairqueue.TurnsConfig{PerSlice: longTurnsPerSlice}),
 		shortTurns:   newTurnPools(fairqueue.TurnsConfig{PerSlice: shortTurnsPerSlice, MaxCost: shortCost}),
 		penaltyTurns: newTurnPools(fairqueue.TurnsConfig{PerSlice: penaltyTurnsPerSlice}),
@@ -172,6 +173,7 @@ type Conn struct {
 	subnet          *list.List    // of inSubnet
 	waits           int           // calls of BeginWait without EndWait
 	allocation      netip.Addr    // see occupancy
+	client          string        // Limiter.clientOf at its admission
 	isRequest       bool          // see recountRequestLocked
 	removed         bool
 
@@ -289,6 +291,8 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 		lim.removeLocked(victim)
 	}
 	lim.open.Add(1)
+	c.client = lim.clientOf(*c.key.Load())
+	lim.shares.clients.add(c.client, 1)
 	c.removed = false
 	c.added = time.Now()
 	lim.enlistLocked(c)
@@ -360,6 +364,7 @@ func (lim *Limiter) removeLocked(c *Conn) {
 	lim.forwarded.remove(c)
 	c.removed = true
 	lim.open.Add(-1)
+	lim.shares.clients.add(c.client, -1)
 }
 
 // SetInUse marks the connection as in use or idle.
@@ -435,6 +440,7 @@ func (c *Conn) Pin(owner string) {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.limiter.delistLocked(c)
+	c.limiter.shares.recordOwner(c.client, owner)
 }
 
 // Unpin undoes Pin.
