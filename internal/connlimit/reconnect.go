@@ -9,8 +9,8 @@ const (
 	// reconnectInterval is the time between the new connections of a paced client. They then take about an eighth of a
 	// processor.
 	reconnectInterval = 8 * connectionCost
-	// sharedClientMemory is how long a client is not paced after a second owner has authenticated from its subnets. An
-	// owner that connects for each request would otherwise wait behind the cycle each time.
+	// sharedClientMemory is how long a client is not paced after a second owner (see Conn.Pin) has authenticated from its
+	// subnets. An owner that connects for each request would otherwise wait behind the cycle each time.
 	sharedClientMemory = time.Second
 )
 
