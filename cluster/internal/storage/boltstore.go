@@ -16,7 +16,7 @@ const releaseEveryBytes = 4 << 20
 // counts toward the process's memory, eventually a hundred megabytes or more. boltStore therefore releases the pages
 // periodically. The kernel keeps them in its page cache while it can.
 type boltStore struct {
-	*raftboltdb.BoltStore
+	paddedBoltStore
 	path     string       // absolute, symlinks resolved; "" if unknown
 	mapping  sync.RWMutex // read-locked by writes, which may remap the file
 	accessed atomic.Int64 // bytes since the last release
@@ -26,12 +26,12 @@ func newBoltStore(store *raftboltdb.BoltStore, path string) *boltStore {
 	if path, _ = filepath.Abs(path); path != "" {
 		path, _ = filepath.EvalSymlinks(path)
 	}
-	return &boltStore{BoltStore: store, path: path}
+	return &boltStore{paddedBoltStore: paddedBoltStore{store}, path: path}
 }
 
 // GetLog implements raft.LogStore. A restart reads the whole log before it appends anything.
 func (s *boltStore) GetLog(index uint64, log *raft.Log) error {
-	if err := s.BoltStore.GetLog(index, log); err != nil {
+	if err := s.paddedBoltStore.GetLog(index, log); err != nil {
 		return err
 	}
 	accessed := s.accessed.Add(int64(entryBytes(log)))
@@ -47,7 +47,7 @@ func (s *boltStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.L
 
 // StoreLogs implements raft.LogStore.
 func (s *boltStore) StoreLogs(logs []*raft.Log) error {
-	if err := s.write(func() error { return s.BoltStore.StoreLogs(logs) }); err != nil {
+	if err := s.write(func() error { return s.paddedBoltStore.StoreLogs(logs) }); err != nil {
 		return err
 	}
 	bytes := 0
@@ -62,7 +62,7 @@ func (s *boltStore) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore. Bolt reads the pages of every entry that it deletes, which makes them resident.
 func (s *boltStore) DeleteRange(first, last uint64) error {
-	if err := s.write(func() error { return s.BoltStore.DeleteRange(first, last) }); err != nil {
+	if err := s.write(func() error { return s.paddedBoltStore.DeleteRange(first, last) }); err != nil {
 		return err
 	}
 	s.releaseMappedMemory()
@@ -71,12 +71,12 @@ func (s *boltStore) DeleteRange(first, last uint64) error {
 
 // Set implements raft.StableStore.
 func (s *boltStore) Set(key, value []byte) error {
-	return s.write(func() error { return s.BoltStore.Set(key, value) })
+	return s.write(func() error { return s.paddedBoltStore.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore.
 func (s *boltStore) SetUint64(key []byte, value uint64) error {
-	return s.write(func() error { return s.BoltStore.SetUint64(key, value) })
+	return s.write(func() error { return s.paddedBoltStore.SetUint64(key, value) })
 }
 
 func (s *boltStore) write(do func() error) error {

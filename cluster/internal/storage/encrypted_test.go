@@ -113,8 +113,9 @@ func TestLog_RejectsAMovedEntry(t *testing.T) {
 	raw, err := raftboltdb.NewBoltStore(filepath.Join(cfg.Dir, "raft.db"))
 	noError(t, err)
 	var entry raft.Log
-	noError(t, raw.GetLog(40, &entry))
-	entry.Index++
+	firstKey, lastKey := logBounds(t, raw)
+	noError(t, raw.GetLog(firstKey, &entry))
+	entry.Index = lastKey
 	noError(t, raw.StoreLog(&entry), raw.Close())
 	if _, err := storage.Open(cfg); !errors.Is(err, encryption.ErrCorrupt) {
 		t.Errorf("got %v, want ErrCorrupt", err)

@@ -74,12 +74,14 @@ func openBackendStores(cfg Config) (_ *backendStores, err error) {
 			_ = b.Close()
 		}
 	}()
+	_, last, err := logBounds(bolt) // also checks the format, before a recovery step can delete anything
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", filepath.Join(cfg.Dir, boltFile), err)
+	}
 	if cfg.LogStore == LogStoreBoltDB {
 		return b, checkNoWAL(cfg)
 	}
-	if last, err := bolt.LastIndex(); err != nil {
-		return nil, fmt.Errorf("read %s: %w", boltFile, err)
-	} else if last > 0 {
+	if last > 0 {
 		return nil, logStoreKindMismatchError(cfg, LogStoreBoltDB)
 	}
 	log, err := openWAL(cfg)

@@ -160,7 +160,11 @@ func (h *history) append(from uint64, name string) string {
 	}
 	logs := entries(from, from+h.rand.Uint64N(40), h.model.nextTerm)
 	for _, log := range logs {
-		log.Data = bytes.Repeat([]byte{byte(log.Index)}, h.rand.IntN(2000))
+		size := h.rand.IntN(2000)
+		if h.rand.IntN(20) == 0 {
+			size += 32 << 10 // bbolt's log pads such an entry
+		}
+		log.Data = bytes.Repeat([]byte{byte(log.Index)}, size)
 	}
 	h.must(h.store.LogStore().StoreLogs(logs))
 	h.model.append(logs)

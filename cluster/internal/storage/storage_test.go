@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
@@ -199,4 +200,24 @@ func TestOpen_ValidatesConfig(t *testing.T) {
 			t.Errorf("%s: opened", name)
 		}
 	}
+}
+
+func TestOpen_RejectsLogOfAnotherFormat(t *testing.T) {
+	t.Parallel()
+	eachKind(t, func(t *testing.T, kind string) {
+		cfg := config(t, kind)
+		path := filepath.Join(cfg.Dir, "raft.db")
+		raw, err := raftboltdb.NewBoltStore(path)
+		noError(t, err)
+		noError(t, raw.StoreLogs(entries(1, 3, 1)), raw.Close())
+		if _, err := storage.Open(cfg); !errors.Is(err, storage.ErrLogFormat) {
+			t.Fatalf("got %v, want ErrLogFormat", err)
+		}
+		raw, err = raftboltdb.NewBoltStore(path)
+		noError(t, err)
+		defer raw.Close()
+		if first, last := logBounds(t, raw); first != 1 || last != 3 {
+			t.Errorf("got entries %d to %d afterwards, want 1 to 3", first, last)
+		}
+	})
 }
