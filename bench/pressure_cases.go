@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -47,6 +48,7 @@ func pressureCases() []pressureCase {
 		{name: "unions", connections: 12, prepare: unions},
 		{name: "patterns", connections: 12, prepare: patterns},
 		{name: "nested-values", connections: 12, prepare: nestedValues},
+		{name: "large-values", connections: 12, prepare: largeValues},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
@@ -196,6 +198,13 @@ func nestedValues(_ context.Context, p *target) (callerFactory, error) {
 		encodeCommand("SET", key, fmt.Sprintf(value, 0), "EX", ttlSeconds),
 		encodeCommand("SET", key, fmt.Sprintf(value, 1), "EX", ttlSeconds),
 	), nil
+}
+
+// largeValues overwrites a plain key with 4 MiB that do not compress.
+func largeValues(_ context.Context, p *target) (callerFactory, error) {
+	value := make([]byte, 4<<20)
+	_, _ = rand.Read(value) // never fails
+	return pipelines(p, encodeCommand("SET", "blob", string(value))), nil
 }
 
 // heldReplies combines a large reply with a command that waits: for a slot, the log, or the parsing of a session.
