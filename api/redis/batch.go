@@ -261,6 +261,7 @@ func (c *conn) buildReport(r request) (keyspace.Reply, error) {
 // sendReply writes the reply, or the error if there is one.
 func (c *conn) sendReply(r request, reply keyspace.Reply, err error) {
 	if err != nil {
+		c.shed.recordFailure(r, err)
 		c.sendError(err)
 	} else {
 		c.out.WriteReply(reply)

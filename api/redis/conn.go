@@ -37,7 +37,7 @@ type conn struct {
 	cancel             context.CancelFunc
 	loginBy, commandBy time.Time
 	closing            bool // no further command is executed
-	shed               bool // a command was rejected for overload since the last read
+	shed               shedInput
 
 	keyspace     contract.Keyspace       // nil before AUTH
 	app          *sharedApplicationState // nil before AUTH
@@ -91,6 +91,7 @@ func (c *conn) serve() {
 			break
 		}
 		c.commandBy = time.Time{}
+		c.shed.recordFrame(f)
 		c.dispatch(f)
 		c.countKeylessCommand()
 		c.noteCommand()
@@ -189,15 +190,6 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		}
 	}
 	return 0, net.ErrClosed
-}
-
-// pauseIfShed leaves further commands unread for a moment if the application gets many rejections. The replies have
-// been sent, so a client that backs off by itself notices nothing.
-func (c *conn) pauseIfShed() {
-	if c.shed && c.app != nil && !c.shouldStopBlocking() {
-		c.app.rejections.Pause(c.transport.raw.Context())
-	}
-	c.shed = false
 }
 
 func deadlinePassed(deadline time.Time) bool {

@@ -67,7 +67,6 @@ func (c *conn) sendServiceError(err error) {
 		prefix, message = "", string(errNoAuth)
 	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeTooStale, session.CodeIndexTimeout:
 		prefix = "LOADING Hydrastore is temporarily unavailable: "
-		c.shed = e.Code == session.CodeOverloaded
 	case session.CodeOutcomeUnknown:
 		prefix = "OUTCOMEUNKNOWN "
 	case session.CodeTooLarge:

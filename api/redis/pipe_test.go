@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -32,10 +33,9 @@ func (l pipeListener) Accept() (net.Conn, error) {
 func (pipeListener) Close() error { return nil }
 
 // openPipe starts a server with one authenticated connection in memory.
-func openPipe(t *testing.T) (*fixture, *wire) {
+func openPipe(t *testing.T, config redis.Config) (*fixture, *wire) {
 	h := &fixture{t: t, faults: &faults{node: nodetest.New(t, nodetest.Options{})}, metrics: prometheus.NewRegistry()}
 	h = h.withApplication(session.Application{Name: "shop"})
-	config := redis.DefaultConfig()
 	config.Registerer = h.metrics
 	server, err := redis.New(config, h.faults)
 	if err != nil {
@@ -58,7 +58,7 @@ func openPipe(t *testing.T) (*fixture, *wire) {
 func TestRejections_SlowDownTheirConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		h, w := openPipe(t)
+		h, w := openPipe(t, redis.DefaultConfig())
 		h.fail(fairqueue.ErrOverloaded("writes"))
 		began := time.Now()
 		for range 401 {
@@ -70,10 +70,66 @@ func TestRejections_SlowDownTheirConnection(t *testing.T) {
 	})
 }
 
+// fiftyRejections is the size of a command whose rejection counts 50 times.
+const fiftyRejections = 49 * 64 << 10
+
+func TestRejections_ArePacedByTheirSize(t *testing.T) {
+	t.Parallel()
+	set := encode("SET", "k", strings.Repeat("v", fiftyRejections))
+	overloaded := fairqueue.ErrOverloaded("writes")
+	for name, test := range map[string]struct {
+		fault   error
+		request string
+		replies []string
+		want    time.Duration
+	}{
+		"command":     {overloaded, set, []string{"-LOADING …"}, time.Second},
+		"transaction": {overloaded, "MULTI\r\n" + set + "EXEC\r\n", []string{"+OK", "+QUEUED", "-LOADING …"}, time.Second},
+		"no quorum":   {contract.ErrNoQuorum(), set, []string{"-LOADING …"}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				h, w := openPipe(t, redis.DefaultConfig())
+				h.fail(test.fault)
+				if took := w.repeat(9, test.request, test.replies...); took != test.want {
+					t.Errorf("a burst of four rejections and five more took %v, want %v", took, test.want)
+				}
+			})
+		})
+	}
+}
+
+func TestRejections_ForFullBuffersArePaced(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		config := redis.DefaultConfig()
+		config.MaxCommandBytes = 4 << 20
+		config.MaxHeldBytes = 8 << 20 // of which one application gets half
+		_, w := openPipe(t, config)
+		set := encode("SET", "k", strings.Repeat("v", fiftyRejections))
+		took := w.repeat(9, "MULTI\r\n"+set+set+"DISCARD\r\n", "+OK", "+QUEUED", "-OOM …", "+OK")
+		if took != time.Second {
+			t.Errorf("a burst of four rejections and five more took %v, want 1s", took)
+		}
+	})
+}
+
+// repeat sends a request n times, checks its replies, and returns the time for all.
+func (w *wire) repeat(n int, request string, replies ...string) time.Duration {
+	w.t.Helper()
+	began := time.Now()
+	for range n {
+		go w.send(request) // a pipe has no buffer for the early replies
+		w.expect(replies...)
+	}
+	return time.Since(began)
+}
+
 func TestBudget_ChargesPendingErrorReplies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		h, w := openPipe(t)
+		h, w := openPipe(t, redis.DefaultConfig())
 		w.send(strings.Repeat("a b\n", 400))
 		synctest.Wait()
 		if held := h.held(); held < 300_000 {

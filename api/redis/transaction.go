@@ -48,7 +48,7 @@ func (c *conn) queueInMulti(r request) {
 	switch {
 	case c.multi.failed:
 		c.account.release(r.held)
-	case r.held == 0: // see resp.Reader.admit
+	case r.held == 0: // see resp.Reader.reserveArgumentMemory
 		c.rejectCommand(r, resp.ErrBuffersFull)
 		return
 	default:

@@ -9,6 +9,9 @@ import (
 const (
 	// rejectionInterval allows 200 rejections a second. One costs about 40 µs, so they take 1 % of a processor.
 	rejectionInterval = 5 * time.Millisecond
+	// bytesPerRejection of input count as one more rejection. That allows 12.5 MiB a second, so a single Redis command of
+	// the default maximum, 8 MiB, passes without a pause.
+	bytesPerRejection = 64 << 10
 	// maxPause equals the RetryAfter of ErrOverloaded. The rejections of as long a time pass without a pause.
 	maxPause = time.Second
 )
@@ -23,8 +26,12 @@ type RejectionPacer struct {
 
 // Pause counts one rejection. While there are more than 200 a second, it blocks for up to a second, or until ctx is
 // done. The caller must hold nothing but the connection of the rejected request.
-func (p *RejectionPacer) Pause(ctx context.Context) {
-	pause := p.countRejection()
+func (p *RejectionPacer) Pause(ctx context.Context) { p.PauseForInput(ctx, 0) }
+
+// PauseForInput is Pause for a rejection after that many bytes were read. Each 64 KiB count as a further rejection: a
+// few connections that repeat large requests would otherwise keep the processors busy.
+func (p *RejectionPacer) PauseForInput(ctx context.Context, bytes int) {
+	pause := p.countRejections(1 + bytes/bytesPerRejection)
 	if pause <= 0 {
 		return
 	}
@@ -36,11 +43,11 @@ func (p *RejectionPacer) Pause(ctx context.Context) {
 	}
 }
 
-func (p *RejectionPacer) countRejection() (pause time.Duration) {
+func (p *RejectionPacer) countRejections(n int) (pause time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	pause = min(max(p.due.Sub(now), -maxPause)+rejectionInterval, maxPause)
+	pause = min(max(p.due.Sub(now), -maxPause)+time.Duration(n)*rejectionInterval, maxPause)
 	p.due = now.Add(pause)
 	return pause
 }

@@ -40,6 +40,7 @@ type Frame struct {
 	Words    []string // the name and the arguments; incomplete if rejected
 	Held     int      // reserved bytes, which the receiver releases
 	Rejected error    // the command was skipped because of its size
+	Skipped  int      // bytes of the arguments that are missing from Words
 }
 
 // Reader parses commands.
@@ -99,6 +100,7 @@ func (r *Reader) readBulk(f *Frame) error {
 		word, err = r.readString(size)
 		f.Words = append(f.Words, word)
 	default:
+		f.Skipped += size
 		_, err = r.In.Discard(size)
 	}
 	if err != nil {
