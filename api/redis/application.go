@@ -20,6 +20,8 @@ type sharedApplicationState struct {
 
 	overdraft  atomic.Int64 // bytes of unsent replies that did not fit into the budget
 	rejections fairqueue.RejectionPacer
+	// largeRejections is separate, or it would lengthen the pauses of all other connections.
+	largeRejections fairqueue.RejectionPacer
 
 	logins, commands, blocked atomic.Int64
 	logged                    sync.Map // of unsupportedError, a fixed set

@@ -38,6 +38,7 @@ type conn struct {
 	loginBy, commandBy time.Time
 	closing            bool // no further command is executed
 	shed               shedInput
+	pipelines          bool // further input has been waiting behind a rejection
 
 	keyspace     contract.Keyspace       // nil before AUTH
 	app          *sharedApplicationState // nil before AUTH

@@ -3,6 +3,7 @@ package redis_test
 import (
 	"bufio"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -71,7 +72,7 @@ func TestRejections_SlowDownTheirConnection(t *testing.T) {
 }
 
 // fiftyRejections is the size of a command whose rejection counts 50 times.
-const fiftyRejections = 49 * 64 << 10
+const fiftyRejections = 50 * 64 << 10
 
 func TestRejections_ArePacedByTheirSize(t *testing.T) {
 	t.Parallel()
@@ -111,6 +112,22 @@ func TestRejections_ForFullBuffersArePaced(t *testing.T) {
 		took := w.repeat(9, "MULTI\r\n"+set+set+"DISCARD\r\n", "+OK", "+QUEUED", "-OOM …", "+OK")
 		if took != time.Second {
 			t.Errorf("a burst of four rejections and five more took %v, want 1s", took)
+		}
+	})
+}
+
+func TestRejections_SizeDelaysNoPipeline(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h, w := openPipe(t, redis.DefaultConfig())
+		h.fail(fairqueue.ErrOverloaded("writes"))
+		const rejected = "-LOADING …"
+		set := encode("SET", "k", strings.Repeat("v", fiftyRejections))
+		if took := w.repeat(1, strings.Repeat(set, 9), slices.Repeat([]string{rejected}, 9)...); took != 0 {
+			t.Errorf("a pipeline took %v, want no pause", took)
+		}
+		if took := w.repeat(9, set, rejected); took != 0 {
+			t.Errorf("later commands on its connection took %v, want no pause", took)
 		}
 	})
 }

@@ -7,34 +7,50 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// shedInput is what a connection has rejected for overload or for full buffers since its last read. The zero value is
-// nothing.
-type shedInput struct{ commands, bytes int }
+// bytesPerRejection of a large command count as one rejection. That allows 12.5 MiB a second, so a single command of
+// the default Config.MaxCommandBytes passes without a pause.
+const bytesPerRejection = 64 << 10
 
-func (s *shedInput) add(bytes int) {
-	s.commands++
-	s.bytes += bytes
+// shedInput is what a connection has rejected since its last read. The zero value is nothing.
+type shedInput struct {
+	overloaded bool
+	bytes      int // rejected for overload or for full buffers
 }
 
 // recordFrame counts a command that the parser has skipped for lack of memory.
 func (s *shedInput) recordFrame(f resp.Frame) {
 	if errors.Is(f.Rejected, resp.ErrBuffersFull) {
-		s.add(f.Held + f.Skipped)
+		s.bytes += f.Held + f.Skipped
 	}
 }
 
 // recordFailure counts a command or transaction that has failed for overload.
 func (s *shedInput) recordFailure(r request, err error) {
 	if session.CodeOf(err) == session.CodeOverloaded {
-		s.add(r.held)
+		s.overloaded = true
+		s.bytes += r.held
 	}
 }
 
 // pauseIfShed leaves further commands unread for a moment if the application gets many or large rejections. The replies
 // have been sent, so a client that backs off by itself notices nothing.
+//
+// Size counts only for a client that waits for its replies. One that multiplexes, such as ioredis, keeps its rate, so
+// the pauses would add up in front of its logouts.
 func (c *conn) pauseIfShed() {
-	if c.shed.commands > 0 && c.app != nil && !c.shouldStopBlocking() {
-		c.app.rejections.PauseForInput(c.transport.raw.Context(), c.shed.bytes)
-	}
+	shed := c.shed
 	c.shed = shedInput{}
+	if shed == (shedInput{}) || c.app == nil || c.shouldStopBlocking() {
+		return
+	}
+	if c.in.InCommand {
+		c.pipelines = true
+	}
+	ctx := c.transport.raw.Context()
+	switch {
+	case shed.bytes >= bytesPerRejection && !c.pipelines:
+		c.app.largeRejections.PauseN(ctx, shed.bytes/bytesPerRejection)
+	case shed.overloaded:
+		c.app.rejections.Pause(ctx)
+	}
 }

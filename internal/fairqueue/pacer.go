@@ -9,9 +9,6 @@ import (
 const (
 	// rejectionInterval allows 200 rejections a second. One costs about 40 µs, so they take 1 % of a processor.
 	rejectionInterval = 5 * time.Millisecond
-	// bytesPerRejection of input count as one more rejection. That allows 12.5 MiB a second, so a single Redis command of
-	// the default maximum, 8 MiB, passes without a pause.
-	bytesPerRejection = 64 << 10
 	// maxPause equals the RetryAfter of ErrOverloaded. The rejections of as long a time pass without a pause.
 	maxPause = time.Second
 )
@@ -26,12 +23,11 @@ type RejectionPacer struct {
 
 // Pause counts one rejection. While there are more than 200 a second, it blocks for up to a second, or until ctx is
 // done. The caller must hold nothing but the connection of the rejected request.
-func (p *RejectionPacer) Pause(ctx context.Context) { p.PauseForInput(ctx, 0) }
+func (p *RejectionPacer) Pause(ctx context.Context) { p.PauseN(ctx, 1) }
 
-// PauseForInput is Pause for a rejection after that many bytes were read. Each 64 KiB count as a further rejection: a
-// few connections that repeat large requests would otherwise keep the processors busy.
-func (p *RejectionPacer) PauseForInput(ctx context.Context, bytes int) {
-	pause := p.countRejections(1 + bytes/bytesPerRejection)
+// PauseN is Pause for a rejection that counts n times.
+func (p *RejectionPacer) PauseN(ctx context.Context, n int) {
+	pause := p.countRejections(n)
 	if pause <= 0 {
 		return
 	}
