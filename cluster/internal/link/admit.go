@@ -78,8 +78,8 @@ func (r handshakeRejectReason) message(local, remote helloMessage, wantNodeID, k
 		return fmt.Sprintf("this node has cluster id %q, node %s has %q: a node without a cluster must join first",
 			local.id.ClusterID, remote.id.NodeID, remote.id.ClusterID)
 	case rejectSameNode:
-		return fmt.Sprintf("both sides have node id %s: a data directory was copied; remove the data of one",
-			local.id.NodeID)
+		return fmt.Sprintf("both sides have node id %s: it has the last known address of another member; start or remove "+
+			"that member. If two processes have this id, a data directory was copied", local.id.NodeID)
 	case rejectWrongNode:
 		if wantNodeID == "" {
 			return fmt.Sprintf("node %s dialed this address and expected a node other than %s: the members' addresses are out "+

@@ -204,6 +204,17 @@ func TestCallExpect_NeverReachesWrongNode(t *testing.T) {
 	}
 }
 
+// A node that has taken over another member's address reaches itself there. Its data is sound.
+func TestHandshake_WithItselfBlamesTheAddress(t *testing.T) {
+	t.Parallel()
+	p := openPair(t, link.Config{Identity: as("a", "c1")}, link.Config{Identity: as("b", "c1")})
+	p.client = p.server
+	err := p.call(t, link.PurposeRaft)
+	if !errors.Is(err, link.ErrRejected) || !strings.Contains(err.Error(), "address of another member") {
+		t.Errorf("error = %v, want a rejection that names the outdated address", err)
+	}
+}
+
 func TestOpen_RejectsUnsafePort(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
