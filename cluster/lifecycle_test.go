@@ -463,11 +463,15 @@ func TestAddressChange_KeepsStoppedPreviousHolder(t *testing.T) {
 	first.cfg.Name, second.cfg.Name = second.cfg.Name, first.cfg.Name
 	first.reopen()
 	first.start()
-	testutil.Eventually(t, "a confirmed voter that reports the name conflict", func() bool {
+	testutil.Eventually(t, "a confirmed voter that reports the name conflict", func() error {
 		if got := len(nodes[2].Members()); got != 3 {
 			t.Fatalf("%d members, want the stopped one to remain", got)
 		}
-		return first.IsConfirmedVoter() && strings.Contains(first.Status().Reason, "is in use by node "+second.NodeID())
+		s, isConfirmed := first.Status(), first.IsConfirmedVoter()
+		if !isConfirmed || !strings.Contains(s.Reason, "is in use by node "+second.NodeID()) {
+			return fmt.Errorf("confirmed: %t, status: %+v; the third node has %+v", isConfirmed, s, nodes[2].Status())
+		}
+		return nil
 	})
 	second.reopen()
 	second.start()
