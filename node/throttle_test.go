@@ -507,8 +507,11 @@ func TestLogin_RacesWithDisable(t *testing.T) {
 					}
 				})
 				both.Go(func() {
-					for range i % 4 { // vary the order
-						_, _ = c.nodes[(i+2)%3].GetUser(t.Context(), operator, user)
+					for step := range (w + i) % 5 { // varies the order; reads are too fast beside the login's commits
+						other := session.NewUser{Name: fmt.Sprintf("%s-%d", user, step)}
+						if _, err := c.nodes[(i+2)%3].CreateUser(t.Context(), operator, other); err != nil {
+							t.Errorf("create %s: %v", other.Name, err)
+						}
 					}
 					if _, err := c.nodes[(i+2)%3].UpdateUser(t.Context(), operator, user,
 						session.UserChange{Disabled: &yes}); err != nil {
