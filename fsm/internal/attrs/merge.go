@@ -46,10 +46,19 @@ func ParseChanges(changes []*fsmpb.AttributeChange) (Changes, *session.Error) {
 	return changes, nil
 }
 
+// encodedBytes returns the most by which the changes can enlarge a blob.
+func (changes Changes) encodedBytes() (bytes int) {
+	for _, c := range changes {
+		bytes += headerBytes + len(c.Name) + len(c.Value)
+	}
+	return bytes
+}
+
 // Merge returns a new blob with the changes applied. It rejects growth of names and values beyond limit bytes. A blob
 // that is already larger, written by a node with a higher limit, may keep its size.
 func (b Blob) Merge(changes Changes, limit int) (Blob, *session.Error) {
 	m := merger{limit: max(limit, b.contentBytes())}
+	m.out = slices.Grow(m.out, len(b)+min(changes.encodedBytes(), limit))
 	for len(b) > 0 || len(changes) > 0 {
 		if len(b) > 0 {
 			name, value, rest := b.cut()
