@@ -54,6 +54,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	before := s.copyAccountForEvent(slot)
 	s.changeUser(slot, change, c.ExceptId)
 	if c.ResetAttempts != nil {
+		s.countThrottleScan()
 		s.throttle.ResetUser(*c.ResetAttempts)
 	}
 	version := s.users.at(slot).version

@@ -15,7 +15,7 @@ import (
 const (
 	commandsPerLock               = 32
 	removalsPerLock               = 8
-	workPerLock     keyspace.Work = 250_000 // of transactions
+	workPerLock     keyspace.Work = 250_000 // see ApplyResult.Work
 	// removalsPerYield is how many sessions an entry removes before it yields the processor: about 0.25 ms of work.
 	removalsPerYield = 64
 )
@@ -266,7 +266,9 @@ type ApplyResult struct {
 	// changed nothing, not even the clock.
 	Ignored bool
 	Batches []BatchResult
-	Work    keyspace.Work // of the transactions of applications
+	// Work is that of applications' transactions, and of other commands whose cost depends on the state instead of their
+	// size. It omits removals, which cost no more than the logins before them.
+	Work keyspace.Work
 	// Ended lists the expired sessions first, then those removed as side effects of commands, each in removal order.
 	Ended []EndedSession
 	// Emptied reports that an import began and discarded all users and sessions. They are not listed in Ended.

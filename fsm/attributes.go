@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/seal"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -52,7 +53,16 @@ func (s *state) initialAttributes(
 	if err != nil {
 		return nil, err
 	}
-	return before.Merge(sorted, limit)
+	return s.mergeBlob(before, sorted, limit)
+}
+
+// mergeByteWork is the work for each stored byte of a merge; see BenchmarkShortCommands.
+const mergeByteWork keyspace.Work = 1
+
+// mergeBlob is attrs.Blob.Merge that counts its work. A change of one byte copies the whole blob.
+func (s *state) mergeBlob(old attrs.Blob, changes attrs.Changes, limit int) (attrs.Blob, *session.Error) {
+	s.effects.work += keyspace.Work(len(old)) * mergeByteWork
+	return old.Merge(changes, limit)
 }
 
 func encodeAttributes(list []Attribute) (out []*fsmpb.Attribute) {
@@ -152,10 +162,10 @@ func (s *state) checkUnsealedAttributeChanges(
 	return s.checkAttributeChanges(changes)
 }
 
-// mergeAttributes is attrs.Blob.Merge for the attributes of a session, if the memory for the result is available.
+// mergeAttributes is mergeBlob for the attributes of a session, if the memory for the result is available.
 func (s *state) mergeAttributes(r *sessionRec, changes attrs.Changes, maxBytes int) (attrs.Blob, *session.Error) {
 	old := attrs.Blob(s.arena.Get(r.attributes))
-	blob, err := old.Merge(changes, maxBytes)
+	blob, err := s.mergeBlob(old, changes, maxBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 const (
@@ -45,8 +46,15 @@ func (s *state) throttleScanWork(message any) time.Duration {
 	if !resetsAttempts(message) {
 		return 0
 	}
+	return s.counterScanWork()
+}
+
+func (s *state) counterScanWork() time.Duration {
 	return time.Duration(s.throttle.CounterCount()) * workPerCounter
 }
+
+// countThrottleScan precedes each reset of the login throttle's counters.
+func (s *state) countThrottleScan() { s.effects.work += keyspace.WorkOf(s.counterScanWork()) }
 
 func resetsAttempts(message any) bool {
 	switch c := message.(type) {

@@ -22,7 +22,7 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 	}
 	rec := s.sessions.at(presented.slot)
 	old := attrs.Blob(s.arena.Get(s.users.at(rec.user).preferences))
-	blob, err := old.Merge(changes, attrs.SizeLimit(c.MaxAttributesBytes))
+	blob, err := s.mergeBlob(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err == nil {
 		err = s.checkPreferenceGrowth(rec, len(blob)-len(old))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -189,6 +190,7 @@ func (ss *sessionTable) keepRoles(slot sessionSlot, roles uint8) {
 func (s *state) replaceProviderSession(
 	slot sessionSlot, claims sessionClaims, m *fsmpb.ProviderSession,
 ) (growthKiB int64) {
+	s.effects.work += keyspace.WorkOf(sharedTokenWork)
 	ss := &s.sessions
 	beforeKiB := s.chargeKiB(ss.at(slot))
 	s.adjustCharges(ss.at(slot), -1)

@@ -62,7 +62,7 @@ func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.
 	if err != nil {
 		return withField("attributes", err)
 	}
-	blob, err := old.Merge(changes, contract.MaxAttributesBytes)
+	blob, err := s.mergeBlob(old, changes, contract.MaxAttributesBytes)
 	if err != nil {
 		return withField("attributes", err)
 	}

@@ -82,6 +82,7 @@ func (s *state) setPasswordByLink(c *fsmpb.SetPasswordByLink, r *fsmpb.Result) *
 	s.events.setUserActor(c.User, c.Address)
 	before := s.copyAccountForEvent(slot)
 	s.changeUser(slot, userChange{password: &c.PasswordHash}, nil)
+	s.countThrottleScan()
 	s.throttle.ResetUser(c.UserHash)
 	version := s.users.at(slot).version
 	table.SetVersion(r, version)

@@ -31,6 +31,7 @@ func (s *state) resetAttempts(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.
 	if err != nil {
 		return err
 	}
+	s.countThrottleScan()
 	var count uint64
 	switch {
 	case c.User == "" && by.isAdmin():

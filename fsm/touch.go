@@ -47,7 +47,7 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 			s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
 		}
 		if t.Timestamps != nil {
-			s.applications.UpdateTimestamps(sessionKeys{s}.describe(slot), t.Timestamps)
+			s.effects.work += s.applications.UpdateTimestamps(sessionKeys{s}.describe(slot), t.Timestamps)
 		}
 	}
 	return nil

@@ -16,6 +16,9 @@ const unitDuration = time.Nanosecond
 // Duration estimates the processor time of the work.
 func (w Work) Duration() time.Duration { return time.Duration(w) * unitDuration }
 
+// WorkOf is the inverse of Work.Duration.
+func WorkOf(d time.Duration) Work { return Work(d / unitDuration) }
+
 // Meter limits work.
 type Meter interface {
 	// Charge accounts for work that the caller is about to do, or for a small step that it has done. After an error the

@@ -44,7 +44,7 @@ func (l *Log) NeedsResults(term uint64, origin string, incarnation uint64) bool 
 	return origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
 }
 
-// replayTimePerCommand converts the work of transactions into commands that count towards the next snapshot. With the
+// replayTimePerCommand converts fsm.ApplyResult.Work into commands that count towards the next snapshot. With the
 // default of a million commands, a restart replays about 4 s of such work.
 const replayTimePerCommand = 4 * time.Microsecond
 

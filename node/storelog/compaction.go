@@ -29,7 +29,7 @@ const (
 type localSnapshotState struct {
 	writing atomic.Bool
 	bytes   atomic.Int64 // size of the entries applied since the newest snapshot
-	work    atomic.Int64 // of their transactions, as keyspace.Work
+	work    atomic.Int64 // their fsm.ApplyResult.Work
 	// fullRetryAt is the monotonic time before which a full store alone is no reason to compact again.
 	fullRetryAt atomic.Int64
 }

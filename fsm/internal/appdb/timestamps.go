@@ -25,6 +25,12 @@ func isCheapToRewrite(v keyspace.Value) bool {
 	return valueCost(v.Type(), keyspace.ElementCount(v), v.Size()) <= maxRewriteWork
 }
 
+// rewriteCost is the work of UpdateTimestamps for a value, which it decodes, hashes and encodes.
+func rewriteCost(v keyspace.Value) keyspace.Work {
+	conversion := valueCost(v.Type(), keyspace.ElementCount(v), v.Size())
+	return loadCost + sessionLoadCost + 2*conversion + keyspace.Work(v.Size())*digestByteCost
+}
+
 // Rewrite is an unconditional command that replaces the string of a session key, or one field of its hash, by text of
 // the same length. The session keeps its owner and TTL.
 type Rewrite struct {
@@ -55,7 +61,9 @@ func (o *overlay) newRewrite(k *txKey) *Rewrite {
 	if len(before) != len(after) || before == "" {
 		return nil
 	}
-	return &Rewrite{Field: field, Old: before, New: after, touch: o.newTouch(k)}
+	touch := o.newTouch(k)
+	touch.Work = rewriteCost(k.Value)
+	return &Rewrite{Field: field, Old: before, New: after, touch: touch}
 }
 
 // DeferRewrite turns the Rewrite into a touch, so that the transaction no longer needs the log. changes must turn its
@@ -91,18 +99,22 @@ func CheckTimestampUpdate(u *fsmpb.TimestampUpdate) *session.Error {
 	return err
 }
 
-// UpdateTimestamps applies a valid update to an active session. It emits no notification and aborts no watching
-// transaction, because the save was acknowledged before any WATCH that is in effect.
-func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) {
+// UpdateTimestamps applies a valid update to an active session, and returns its work. It emits no notification and
+// aborts no watching transaction, because the save was acknowledged before any WATCH that is in effect.
+func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) keyspace.Work {
 	o := t.newView(t.ApplicationOf(s.Group))
 	o.maxWork = loadCost + sessionLoadCost + maxRewriteWork
 	k := o.loadKey(t.keyOf(s))
 	if o.err != nil { // the value has grown since the save
-		return
+		return o.work
 	}
+	if k.Value == nil {
+		return o.work
+	}
+	work := rewriteCost(k.Value)
 	text, ok := advanceTimestamps(stringOrField(k.Value, string(u.Field)), u)
 	if !ok {
-		return
+		return work
 	}
 	if hash, isHash := k.Value.(keyspace.Hash); isHash {
 		k.Value = hash.With(string(u.Field), text)
@@ -110,11 +122,12 @@ func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) {
 		k.Value = keyspace.String(text)
 	}
 	if o.validateSession(k) != nil {
-		return
+		return work
 	}
 	t.sessions.Rewrite(s.Ref, Content{
 		Key: s.Key, Name: string(s.Name), Location: t.groups.Location(s.Group), Value: k.stored, Timer: s.Timer,
 	})
+	return work
 }
 
 // stringOrField returns a string value or a field of a hash, and "" for other types and missing fields.

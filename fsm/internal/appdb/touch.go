@@ -2,6 +2,7 @@ package appdb
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,6 +17,7 @@ type Touch struct {
 	LastUseMS  int64 // the recorded one
 	AtMS       int64
 	Timestamps *fsmpb.TimestampUpdate // nil = the value is unchanged
+	Work       keyspace.Work          // of applying Timestamps to a value of the saved size; 0 without them
 
 	usedMS int64 // AtMS, or the recorded use if the command does not renew the TTL
 	key    session.KeyHash
