@@ -250,6 +250,23 @@ func TestForwardAuth_NginxServesOthersAfterOneCheckFailed(t *testing.T) {
 	}
 }
 
+func TestForwardAuth_HAProxySendsEachHeaderOnce(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/forward-auth" {
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprintf(w, "%q %q", r.Header["Cookie"], r.Header["Accept"])
+		}
+	}))
+	t.Cleanup(node.Close)
+	l := startProxy(t, &cluster{nodes: []*server{{api: node.Listener.Addr().String()}}}, proxies()[2], site(t))
+	a := mustReceive(t, rawRequest(t, l, "GET /", "Cookie: a=1", "Cookie: b=2", "Accept: text/html", "Accept: */*"))
+	if got, want := string(a.text), `["a=1; b=2"] ["text/html"]`; got != want {
+		t.Errorf("the node received %s, want %s", got, want)
+	}
+}
+
 var siteKeyPattern = regexp.MustCompile(`hs_[\w-]+`)
 
 // wantSiteKey checks that a program is asked for a site key, and that the site gets the user but never a key.

@@ -3,7 +3,7 @@
 
 local check = "http://127.0.0.1:8081/v1/forward-auth?redirect=true&"
 
--- The headers that Hydrastore reads. HAProxy's header lists start at 0, but httpclient expects them to start at 1.
+-- The headers that Hydrastore reads.
 local forwarded = {
     "accept", "authorization", "cookie", "referer", "user-agent", "sec-fetch-mode", "sec-fetch-site",
     "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto",
@@ -13,15 +13,20 @@ local to_site = { "remote-user", "remote-groups", "remote-email", "remote-name",
 local to_client = { "location", "www-authenticate", "content-type", "content-security-policy", "cache-control" }
 local rejections = { [302] = true, [401] = true, [403] = true, [431] = true }
 
+-- Returns a header as one field: all cookies, or the first value, which is the one that Hydrastore reads. HAProxy's
+-- lists of values start at 0. Keep this: the client must not choose the form of the check.
+local function as_one_field(name, values)
+    if name == "cookie" then
+        return table.concat(values, "; ", 0, #values)
+    end
+    return values[0]
+end
+
 core.register_action("hydrastore", { "http-req" }, function(txn)
     local headers, sent = {}, txn.http:req_get_headers()
     for _, name in ipairs(forwarded) do
-        local values = sent[name]
-        if values then
-            headers[name] = {}
-            for i = 0, #values do
-                table.insert(headers[name], values[i])
-            end
+        if sent[name] then
+            headers[name] = { as_one_field(name, sent[name]) }
         end
     end
     headers["accept"] = headers["accept"] or { "text/html" } -- httpclient would add */*, which prevents the redirect
