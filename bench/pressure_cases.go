@@ -53,6 +53,7 @@ func pressureCases() []pressureCase {
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
+		{name: "timestamp-saves", connections: 12, noControl: true, prepare: timestampSaves},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
 		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
 		{name: "nested-logins", connections: overloadConnections, noControl: true, prepare: nestedLogins},
@@ -244,25 +245,46 @@ func loopbackSubnet(nth int) net.Addr {
 	return &net.TCPAddr{IP: net.IPv4(127, byte(1+nth>>8), byte(nth), 1)}
 }
 
-// slowFollower sends expensive writes through the leader, while one follower runs for only a fifth of the time. A
-// quarter of the callers keep that follower busy with a command that needs no data.
+// slowFollower sends expensive writes through the leader, while one follower is slow. A quarter of the callers keep
+// that follower busy with a command that needs no data.
 func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
-	const leader, follower = 0, 2
 	writes, err := listInserts(1_000_000)(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.makeLeader(ctx, leader); err != nil {
-		return nil, err
-	}
-	go p.servers[follower].throttle(5*time.Millisecond, 25*time.Millisecond)
 	reports := pipelines(p, encodeCommand("COMMAND"))
 	return func(nth int) *caller {
 		if nth%4 == 0 {
-			return reports(follower)
+			return reports(slowNode)
 		}
-		return writes(leader)
-	}, nil
+		return writes(leaderNode)
+	}, throttleFollower(ctx, p)
+}
+
+// The roles of the nodes after throttleFollower.
+const leaderNode, slowNode = 0, 2
+
+// throttleFollower lets one follower run for only a fifth of the time.
+func throttleFollower(ctx context.Context, p *target) error {
+	if err := p.makeLeader(ctx, leaderNode); err != nil {
+		return err
+	}
+	go p.servers[slowNode].throttle(5*time.Millisecond, 25*time.Millisecond)
+	return nil
+}
+
+// timestampSaves advances only the timestamps of large sessions, which the leader acknowledges before it replicates
+// them. One follower is slow.
+func timestampSaves(ctx context.Context, p *target) (callerFactory, error) {
+	began, cart := time.Now().UTC(), strings.Repeat("item 0123456789abcdef, ", 350)
+	return func(nth int) *caller {
+		key := visit{user: 2*bystanderSessions + nth}.expressKey()
+		return redisCaller(p, leaderNode, 1, func(n int) []byte {
+			expires := began.Add(idleTimeout + time.Duration(n)*time.Millisecond).Format("2006-01-02T15:04:05.000Z")
+			value := fmt.Sprintf(`{"cookie":{"expires":%q},"passport":{"user":%d},"cart":%q}`, expires, nth, cart)
+			return encodeCommand("SET", key, value, "EX", ttlSeconds)
+		})
+	}, throttleFollower(ctx, p)
 }
 
 // allSlots fills an application's slots of every kind at one follower, and sends expensive writes to the other.
