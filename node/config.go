@@ -144,7 +144,8 @@ type Limits struct {
 	BatchesInFlight int // this node's pending batches, of which one application gets half; default 16
 	InboxBatches    int // batches waiting at the leader; default 1,024
 
-	// Touches that are acknowledged but not yet replicated, before more are written synchronously; default 16,384.
+	// Touches that are acknowledged but not yet replicated, of which one caller gets half. Further ones are written
+	// synchronously. Default 16,384.
 	PendingTouches int
 	// How long those wait for their batch; default 250 ms. It must be far below the 10 s that their sessions have left.
 	TouchInterval time.Duration

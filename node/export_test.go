@@ -57,6 +57,7 @@ func (n *Node) LocalAttributes() int {
 
 // ReplicatedMS returns this node's replicated clock.
 func (n *Node) ReplicatedMS() int64 { return n.fsm.ClockMS() }
+func (n *Node) StateIndex() uint64  { return n.fsm.Index() }
 func (n *Node) SessionCount() int   { return n.fsm.Stats().Sessions }
 
 // OnKeyspaceEvent calls f for each event of an application, on the apply goroutine and with the state locked.

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -168,40 +167,21 @@ func TestFullDisk_PendingTouchesHaveShareOfReserve(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 30)
 	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
-	connect := func(name string) contract.Keyspace {
-		settings := session.Application{Name: name, Framework: "express"}
-		app, err := c.nodes[0].CreateApplication(t.Context(), operator, settings)
-		if err != nil {
-			t.Fatal(err)
-		}
-		conn, err := c.nodes[0].OpenKeyspace(t.Context(), with(app.Key), "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return conn
-	}
-	saves, expires := 0, time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
-	saveTimestamp := func(conn contract.Keyspace) error {
-		saves++
-		expires = expires.Add(time.Millisecond)
-		value := fmt.Sprintf(`{"cookie":{"expires":%q}}`, expires.Format("2006-01-02T15:04:05.000Z"))
-		return execOne(t, conn, "set", "sess:"+strings.Repeat("a", 32), value, "EX", "1800")
-	}
-	flooder, other := connect("shop"), connect("blog")
-	err := errors.Join(saveTimestamp(flooder), saveTimestamp(other))
+	flooder, other := c.expressSession(0, "shop", 0), c.expressSession(0, "blog", 0)
 	free.Store(10 << 20) // a share has 1 MiB
-	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other, "incr", "probe") != nil })
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, other.conn, "incr", "probe") != nil })
 
-	for err == nil && saves < savesPerRound*maxRounds {
-		err = saveTimestamp(flooder)
-		if saves%savesPerRound == 0 {
+	var err error
+	for err == nil && flooder.saves < savesPerRound*maxRounds {
+		err = flooder.saveTimestamp()
+		if flooder.saves%savesPerRound == 0 {
 			testutil.Eventually(t, "an empty queue", func() bool { return c.nodes[0].TouchesWaiting() == 0 })
 		}
 	}
-	if !errors.Is(err, contract.ErrNoSpace) || saves < 4000 {
-		t.Errorf("after %d touches: got %v, want ErrNoSpace at about 1 MiB", saves, err)
+	if !errors.Is(err, contract.ErrNoSpace) || flooder.saves < 4000 {
+		t.Errorf("after %d touches: got %v, want ErrNoSpace at about 1 MiB", flooder.saves, err)
 	}
-	if err := saveTimestamp(other); err != nil {
+	if err := other.saveTimestamp(); err != nil {
 		t.Errorf("the touch of another application: %v", err)
 	}
 }
@@ -264,7 +244,7 @@ func TestFullDisk_SharesShrinkWithFreeSpace(t *testing.T) {
 	awaitRejection(other)
 }
 
-func execOne(t *testing.T, conn contract.Keyspace, name string, args ...string) error {
+func execOne(t testing.TB, conn contract.Keyspace, name string, args ...string) error {
 	return conn.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0].Err
 }
 

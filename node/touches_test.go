@@ -2,9 +2,12 @@ package node_test
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -27,6 +30,47 @@ func startWithIdleSession(t *testing.T, nodes int, setup func(*node.Config)) (*t
 }
 
 func holdTouches(config *node.Config) { config.Limits.TouchInterval = time.Hour }
+
+// expressSession is the only session of an application with express-session.
+type expressSession struct {
+	t     testing.TB
+	conn  contract.Keyspace
+	cart  string
+	saves int
+}
+
+// expressSession creates an application, and saves a session with a cart of that many bytes at node i.
+func (c *testCluster) expressSession(i int, application string, cartBytes int) *expressSession {
+	c.t.Helper()
+	settings := session.Application{Name: application, Framework: "express"}
+	app, err := c.nodes[i].CreateApplication(c.t.Context(), operator, settings)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	conn, err := c.nodes[i].OpenKeyspace(c.t.Context(), with(app.Key), "")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	s := &expressSession{t: c.t, conn: conn, cart: strings.Repeat("x", cartBytes)}
+	if err := s.saveTimestamp(); err != nil {
+		c.t.Fatal(err)
+	}
+	return s
+}
+
+const expressKey = "sess:0123456789abcdef0123456789abcdef"
+
+// value returns the latest saved value.
+func (s *expressSession) value() string {
+	expires := time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(s.saves) * time.Millisecond)
+	return fmt.Sprintf(`{"cookie":{"expires":%q},"cart":%q}`, expires.Format("2006-01-02T15:04:05.000Z"), s.cart)
+}
+
+// saveTimestamp saves the session with a later cookie.expires.
+func (s *expressSession) saveTimestamp() error {
+	s.saves++
+	return execOne(s.t, s.conn, "set", expressKey, s.value(), "EX", "1800")
+}
 
 // use checks a session at node i and returns the expiry that the response promises.
 func (c *testCluster) use(i int, s session.IssuedSession) time.Time {
@@ -132,4 +176,30 @@ func TestPendingTouch_SurvivesLeaderChange(t *testing.T) {
 	c.heal()
 	testutil.Eventually(t, "the touch to be written", func() bool { return c.nodes[old].TouchesWaiting() == 0 })
 	c.wantExpiry(other, s, promised)
+}
+
+// The saves are few enough for one command, but their values are large.
+func TestPendingTouch_LargeSessionsTakeSeveralEntries(t *testing.T) {
+	t.Parallel()
+	const saves = 220
+	c := startCluster(t, 1, func(_ int, config *node.Config) { holdTouches(config) })
+	n, s := c.nodes[0], c.expressSession(0, "shop", 8000)
+	for range saves {
+		if err := s.saveTimestamp(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := n.TouchesWaiting(); got != saves {
+		t.Fatalf("%d saves are pending, want %d", got, saves)
+	}
+	before := n.StateIndex()
+	if err := n.FlushTouches(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if entries := n.StateIndex() - before; entries < 3 {
+		t.Errorf("the saves took %d entries, want at least 3", entries)
+	}
+	if got := execOnSession(t, s.conn, "get "+expressKey).Str; got != s.value() {
+		t.Errorf("the session is %.50s, want %.50s", got, s.value())
+	}
 }

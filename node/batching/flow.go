@@ -1,6 +1,7 @@
 package batching
 
 import (
+	"context"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -37,6 +38,17 @@ func (f Flow) path() []string {
 	return []string{f.Group, f.Owner.Name, ""}
 }
 
+// Share returns f, or the flow of all users of its ServicePolicy if it has one.
+func (f Flow) Share() Flow {
+	if f.ServicePolicy == "" {
+		return f
+	}
+	return Flow{Group: f.Group + " under policy " + f.ServicePolicy}
+}
+
+// ClusterFlow returns the flow of the writes of the nodes and of operators.
+func ClusterFlow() Flow { return Flow{Group: groupCluster} }
+
 // IsCluster reports whether f holds the writes of the nodes and of operators.
 func (f Flow) IsCluster() bool { return f.Group == groupCluster }
 
@@ -47,7 +59,15 @@ func ApplicationFlow(name string) Flow {
 
 // TouchFlow returns the flow that is charged for the space of a caller's pending touches. Its writes have another
 // flow, so that its checks still work when the writes have used their share.
-func TouchFlow(owner fsm.KeyOwner) Flow { return Flow{Group: groupTouches, Owner: owner} }
+func TouchFlow(owner fsm.KeyOwner, servicePolicy string) Flow {
+	return Flow{Group: groupTouches, Owner: owner, ServicePolicy: servicePolicy}
+}
+
+// TimestampFlow returns the flow in which a node writes an application's pending saves of timestamps. They are already
+// acknowledged, so they must not wait behind its other writes.
+func TimestampFlow(application fsm.KeyOwner) Flow {
+	return Flow{Group: "timestamps of " + application.Name, Owner: application}
+}
 
 // BarrierFlow returns the flow that is charged for the no-ops of the barriers that a user causes.
 func BarrierFlow(user string) Flow {
@@ -58,6 +78,25 @@ func BarrierFlow(user string) Flow {
 // back whole groups for that, so no other caller's logouts are in their group.
 func applicationRevocationFlow(owner fsm.KeyOwner) Flow {
 	return Flow{Group: groupRevocations + " of " + owner.Name, Owner: owner}
+}
+
+type queueFlowKey struct{}
+
+// WithQueueFlow sets the flow in which a Submit with the returned context waits, for a command that a node writes on
+// behalf of a caller. The command's space is still charged to FlowOf it.
+func WithQueueFlow(ctx context.Context, f Flow) context.Context {
+	return context.WithValue(ctx, queueFlowKey{}, f)
+}
+
+// queueFlow returns the flow in which a command waits, given FlowOf it.
+func queueFlow(ctx context.Context, classified Flow) Flow {
+	if f, ok := ctx.Value(queueFlowKey{}).(Flow); ok {
+		return f
+	}
+	if declaredExtraWork(ctx) > 0 {
+		classified.Group = groupExpensive
+	}
+	return classified
 }
 
 // FlowOf returns the flow of a command.
@@ -85,7 +124,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	case caller.GetSystem() && c.GetTransact() != nil:
 		return Flow{Group: groupBackground, Owner: fsm.KeyOwner{Name: c.GetTransact().GetApplication(), IsApplication: true}}
 	case caller.GetSystem() || isMaintenance(c) || isChunkOfImport(c, m):
-		return Flow{Group: groupCluster}
+		return ClusterFlow()
 	case owner.IsApplication:
 		return ApplicationFlow(owner.Name)
 	case key == nil && c.GetCreateSession() != nil:

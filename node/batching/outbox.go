@@ -99,13 +99,9 @@ func (o *CommandOutbox) newPendingCommand(ctx context.Context, c *fsmpb.Command)
 		)
 	}
 	deadline, _ := ctx.Deadline()
-	flow, extraWork := o.config.Classify(c), declaredExtraWork(ctx)
-	if extraWork > 0 {
-		flow.Group = groupExpensive
-	}
 	return &pendingCommand{
-		encoded: encoded, flow: flow, work: declaredWork(ctx) + extraWork, arrival: arrivalOf(ctx),
-		deadline: deadline, done: make(chan commandResult, 1),
+		encoded: encoded, flow: queueFlow(ctx, o.config.Classify(c)), work: declaredWork(ctx) + declaredExtraWork(ctx),
+		arrival: arrivalOf(ctx), deadline: deadline, done: make(chan commandResult, 1),
 	}, nil
 }
 

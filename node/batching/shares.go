@@ -45,7 +45,7 @@ func chargedFlows(f Flow) []Flow {
 	if f.ServicePolicy == "" {
 		return []Flow{f}
 	}
-	return []Flow{{Group: f.Group + " under policy " + f.ServicePolicy}, f}
+	return []Flow{f.Share(), f}
 }
 
 // Refund undoes Take for a command that was not appended.

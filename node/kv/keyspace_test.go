@@ -54,7 +54,7 @@ func TestKeyspace_Scenarios(t *testing.T) {
 }
 
 func runScenario(t *testing.T, lines []string) {
-	sc := &scenario{t: t, s: nodetest.New(t, nodetest.Options{PendingTouches: 1000})}
+	sc := &scenario{t: t, s: nodetest.New(t, nodetest.Options{PendingTouches: 2000})} // half for one application
 	sc.app = session.Application{Name: "shop", SessionPatterns: []string{"s:{id}"}, UserField: "user"}
 	created, err := sc.s.CreateApplication(t.Context(), operator, sc.app)
 	sc.ok(err)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 )
 
@@ -47,17 +48,21 @@ func (s *Service) needsReplication(d fsm.DryRunResult) bool {
 // queueTouches queues the touches of a transaction that does not need the log. It returns false if the queue rejects
 // one; the transaction must then go through the log.
 func (k *authenticatedApp) queueTouches(d fsm.DryRunResult) bool {
-	s := k.service
+	s, caller := k.service, batching.TouchFlow(k.owner(), "")
 	for _, t := range d.Touches {
 		mode := touchMode(t)
-		if mode == core.TouchAsync && !s.core.QueueTouch(k.owner(), t.Proto()) {
+		if mode == core.TouchAsync && !s.core.QueueTouch(asyncTouch(t, caller)) {
 			s.core.CountTouch(core.TouchSync)
 			return false
 		}
 		s.core.CountTouch(mode)
 	}
 	for _, access := range d.Accesses {
-		s.core.QueueTouch(k.owner(), access) // if it is dropped, the next read repeats it
+		s.core.QueueTouch(core.AsyncTouch{Touch: access, Caller: caller}) // if it is dropped, the next read repeats it
 	}
 	return true
+}
+
+func asyncTouch(t fsm.SessionTouch, caller batching.Flow) core.AsyncTouch {
+	return core.AsyncTouch{Touch: t.Proto(), Caller: caller, Work: t.Work.Duration()}
 }

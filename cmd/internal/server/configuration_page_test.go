@@ -215,7 +215,7 @@ func limitsTable() string {
 		{"LiveJournal's protocol: arguments of a request", thousands(livejournal.MaxArguments)},
 		{"Sessions that one request revokes by number", thousands(session.MaxSessionNumbers)},
 		{"Queued writes per node", thousands(n.QueueCommands)},
-		{"Pending touches per node; beyond that, touches are synchronous", thousands(n.PendingTouches)},
+		{"Pending touches per node, half for one caller; further ones are synchronous", thousands(n.PendingTouches)},
 		{"Commands, bytes in a batch", fmt.Sprintf("%s, %s", thousands(n.BatchCommands), size(n.BatchBytes))},
 		{
 			"Batches in flight per node; queued at the leader",

@@ -18,7 +18,8 @@ const (
 	maxTimestampFieldBytes = 64
 )
 
-// maxRewriteWork bounds the conversion of a Rewrite's value, so that a TouchBatch costs about as much as a transaction.
+// maxRewriteWork bounds the conversion of a Rewrite's value. A touch has two, so a TouchBatch costs at most about as
+// much as two transactions.
 const maxRewriteWork = MaxWork / MaxBatchTouches
 
 func isCheapToRewrite(v keyspace.Value) bool {

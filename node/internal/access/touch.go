@@ -6,6 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/username"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -14,8 +15,7 @@ import (
 func (a *Authorizer) Touch(ctx context.Context, t *Target, tickle bool) (fsm.SessionRecord, uint64, error) {
 	point := t.caller.point
 	mode := core.RequiredTouchMode(*t.record, point.TimeMS, tickle)
-	owner := fsm.KeyOwner{Name: username.ShareOwner(t.caller.record.User)}
-	if mode == core.TouchAsync && !a.core.QueueTouch(owner, t.pendingTouch(tickle)) {
+	if mode == core.TouchAsync && !a.core.QueueTouch(t.pendingTouch(tickle)) {
 		mode = core.TouchSync
 	}
 	a.core.CountTouch(mode)
@@ -60,9 +60,12 @@ func (t *Target) touchCommand(tickle bool) *fsmpb.Command {
 }
 
 // pendingTouch is touchCommand for a batch. It names the session by its id, so it also holds if the key is rotated.
-func (t *Target) pendingTouch(tickle bool) *fsmpb.Touch {
-	id := t.record.ID
-	return &fsmpb.Touch{Id: id[:], UsedMs: t.caller.point.TimeMS, Tickle: tickle}
+func (t *Target) pendingTouch(tickle bool) core.AsyncTouch {
+	id, holder := t.record.ID, holderOf(&t.caller.record)
+	return core.AsyncTouch{
+		Touch:  &fsmpb.Touch{Id: id[:], UsedMs: t.caller.point.TimeMS, Tickle: tickle},
+		Caller: batching.TouchFlow(fsm.KeyOwner{Name: username.ShareOwner(holder.Name)}, holder.ServicePolicy),
+	}
 }
 
 // applyTouch returns r after a use that is pending, or that the recorded deadlines already cover.

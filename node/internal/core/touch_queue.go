@@ -1,20 +1,37 @@
 package core
 
 import (
-	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
+
+// maxPendingTouchWork limits the work of one application's pending touches. Flow control lets that much pass in a
+// second (batching.MaxFlowSlowdown), so those of several nodes still reach the log within minTouchMargin.
+const maxPendingTouchWork = time.Second / batching.MaxFlowSlowdown
+
+// AsyncTouch is a touch that is acknowledged before it is written.
+type AsyncTouch struct {
+	Touch  *fsmpb.Touch  // immutable
+	Caller batching.Flow // see batching.TouchFlow
+	Work   time.Duration // of applying Touch.Timestamps; 0 without them
+}
+
+// writeFlow returns the flow in which the touch is written. Flow control can hold back touches with work, so each
+// application has its own flow for them. All others share batches.
+func (t AsyncTouch) writeFlow() batching.Flow {
+	if t.Work > 0 {
+		return batching.TimestampFlow(t.Caller.Owner)
+	}
+	return batching.ClusterFlow()
+}
 
 // touchQueue holds the touches that this node has acknowledged and the log has not, and counts all touches.
 type touchQueue struct {
@@ -22,15 +39,25 @@ type touchQueue struct {
 	byMode  [TouchSync + 1]prometheus.Counter // cached because nearly every request counts
 	size    prometheus.Gauge
 
-	mu      sync.Mutex
-	pending map[touchKey]pendingTouch
-	timer   *time.Timer // non-nil while a background write is scheduled or running
-	closed  bool
+	mu       sync.Mutex
+	groups   map[batching.Flow]*touchGroup // by AsyncTouch.writeFlow
+	byCaller map[batching.Flow]int         // touches by batching.Flow.Share; no zero values
+	total    int
+	closed   bool
+}
+
+// touchGroup is the pending touches that are written in one flow. touchQueue.mu guards it.
+type touchGroup struct {
+	flow      batching.Flow // immutable
+	pending   map[touchKey]pendingTouch
+	work      time.Duration // of pending
+	timer     *time.Timer   // of its background write, which also removes an empty group
+	hasFailed bool          // its latest background write
 }
 
 // pendingTouch is the latest touch with its key.
 type pendingTouch struct {
-	touch *fsmpb.Touch // immutable
+	AsyncTouch
 	// awaitsFlush means that no flush has taken the touch. A later one then replaces it without growing the log.
 	awaitsFlush bool
 }
@@ -51,7 +78,7 @@ func touchKeyOf(t *fsmpb.Touch) touchKey {
 }
 
 func newTouchQueue() *touchQueue {
-	q := &touchQueue{pending: map[touchKey]pendingTouch{}}
+	q := &touchQueue{groups: map[batching.Flow]*touchGroup{}, byCaller: map[batching.Flow]int{}}
 	total := q.metrics.CounterVec("touches_total",
 		"Session touches by mode: none (within the window), async, sync.", "touch")
 	for mode, label := range [...]string{TouchNone: "none", TouchAsync: "async", TouchSync: "sync"} {
@@ -68,111 +95,99 @@ func (c *Core) CountTouch(mode TouchMode) { c.touches.byMode[mode].Inc() }
 func (c *Core) PendingTouches() int {
 	c.touches.mu.Lock()
 	defer c.touches.mu.Unlock()
-	return len(c.touches.pending)
+	return c.touches.total
 }
 
-// QueueTouch queues a touch for the next batch and takes ownership of it. The batch is the node's own command, so the
-// owner of the request's key is charged here. QueueTouch returns false if the queue is full or closed, or if the owner
-// has used its share of the log's space; the caller must then write the touch synchronously.
-func (c *Core) QueueTouch(owner fsm.KeyOwner, t *fsmpb.Touch) bool {
-	q, key := c.touches, touchKeyOf(t)
+// QueueTouch queues a touch for the next batch. The batch is the node's own command, so its space in the log is charged
+// to t.Caller here. QueueTouch returns false if the queue is closed, or if t.Caller has used its share of the queue or
+// of that space. The touch must then be written synchronously.
+func (c *Core) QueueTouch(t AsyncTouch) bool {
+	q := c.touches
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	old, isPending := q.pending[key]
-	noRoom := !isPending && len(q.pending) >= c.config.PendingTouches
-	if q.closed || noRoom {
+	if q.closed {
 		return false
 	}
-	if isPending && t.UsedMs <= old.touch.UsedMs {
+	g, key := c.ensureTouchGroupLocked(t.writeFlow()), touchKeyOf(t.Touch)
+	old, isPending := g.pending[key]
+	if isPending && t.Touch.UsedMs <= old.Touch.UsedMs {
 		return true
 	}
-	if !old.awaitsFlush && !c.log.TakeShare(batching.TouchFlow(owner), int64(t.SizeVT())) {
+	if !isPending && !c.hasRoomForTouchLocked(g, t) {
 		return false
 	}
-	q.pending[key] = pendingTouch{touch: t, awaitsFlush: true}
-	q.size.Set(float64(len(q.pending)))
-	if q.timer == nil {
-		q.timer = time.AfterFunc(c.config.TouchInterval, c.flushInBackground)
+	if !old.awaitsFlush && !c.log.TakeShare(t.Caller, int64(t.Touch.SizeVT())) {
+		return false
 	}
+	if isPending {
+		q.countLocked(g, old.AsyncTouch, -1)
+	}
+	g.pending[key] = pendingTouch{AsyncTouch: t, awaitsFlush: true}
+	q.countLocked(g, t, 1)
+	g.flushEarlyIfHalfFull()
 	return true
 }
 
-// flushInBackground repeats while touches are pending, so an idle node has no timer.
-func (c *Core) flushInBackground() {
-	ctx, cancel := context.WithTimeout(context.Background(), c.config.RequestTimeout)
-	defer cancel()
-	_ = c.FlushTouches(ctx) // unwritten touches stay pending
+func (c *Core) ensureTouchGroupLocked(flow batching.Flow) *touchGroup {
+	g := c.touches.groups[flow]
+	if g == nil {
+		g = &touchGroup{flow: flow, pending: map[touchKey]pendingTouch{}}
+		g.timer = time.AfterFunc(c.config.TouchInterval, func() { c.flushInBackground(g) })
+		c.touches.groups[flow] = g
+	}
+	return g
+}
+
+func (c *Core) hasRoomForTouchLocked(g *touchGroup, t AsyncTouch) bool {
 	q := c.touches
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.closed || len(q.pending) == 0 {
-		q.timer = nil
+	hasSlot := fairqueue.MayTakeSlot(q.byCaller[t.Caller.Share()], c.config.PendingTouches-q.total)
+	return hasSlot && g.work+t.Work <= maxPendingTouchWork
+}
+
+// countLocked follows the addition (delta = 1) or removal (delta = -1) of a touch.
+func (q *touchQueue) countLocked(g *touchGroup, t AsyncTouch, delta int) {
+	share := t.Caller.Share()
+	q.byCaller[share] += delta
+	if q.byCaller[share] == 0 {
+		delete(q.byCaller, share)
+	}
+	g.work += time.Duration(delta) * t.Work
+	q.total += delta
+	q.size.Set(float64(q.total))
+}
+
+// flushEarlyIfHalfFull keeps the limit on work from also limiting the rate of an application whose touches are applied
+// quickly.
+func (g *touchGroup) flushEarlyIfHalfFull() {
+	if g.hasFailed || g.work < maxPendingTouchWork/2 {
 		return
 	}
-	q.timer.Reset(c.config.TouchInterval)
-}
-
-// FlushTouches writes the touches that were queued before the call. After an error the rest stays pending. It writes
-// nothing while the cluster is not open, since the state machine would reject it.
-func (c *Core) FlushTouches(ctx context.Context) error {
-	q := c.touches
-	for batch := range slices.Chunk(q.beginFlush(), fsm.MaxBatchTouches) {
-		if c.fsm.MigrationPhase() != fsm.PhaseOpen {
-			return nil
-		}
-		if ctx.Err() != nil {
-			return contract.ErrNoQuorum()
-		}
-		kind := &fsmpb.Command_TouchBatch{TouchBatch: &fsmpb.TouchBatch{Touches: batch}}
-		if _, _, err := c.Submit(ctx, &fsmpb.Command{Kind: kind}); err != nil {
-			return err
-		}
-		q.remove(batch)
+	if wasWaiting := g.timer.Stop(); wasWaiting {
+		g.timer.Reset(0)
 	}
-	return nil
 }
 
-// beginFlush returns all touches. They stay pending until remove.
-func (q *touchQueue) beginFlush() []*fsmpb.Touch {
+// beginFlush returns all touches of a group. They stay pending until remove.
+func (q *touchQueue) beginFlush(g *touchGroup) []AsyncTouch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	touches := make([]*fsmpb.Touch, 0, len(q.pending))
-	for key, p := range q.pending {
-		touches = append(touches, p.touch)
-		q.pending[key] = pendingTouch{touch: p.touch}
+	touches := make([]AsyncTouch, 0, len(g.pending))
+	for key, p := range g.pending {
+		touches = append(touches, p.AsyncTouch)
+		g.pending[key] = pendingTouch{AsyncTouch: p.AsyncTouch}
 	}
 	return touches
 }
 
 // remove keeps the touches that have replaced written ones in the meantime.
-func (q *touchQueue) remove(written []*fsmpb.Touch) {
+func (q *touchQueue) remove(g *touchGroup, written []*fsmpb.Touch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, t := range written {
-		if key := touchKeyOf(t); q.pending[key].touch == t {
-			delete(q.pending, key)
+		key := touchKeyOf(t)
+		if p := g.pending[key]; p.Touch == t {
+			delete(g.pending, key)
+			q.countLocked(g, p.AsyncTouch, -1)
 		}
 	}
-	q.size.Set(float64(len(q.pending)))
-}
-
-// CloseTouches makes all later touches synchronous and writes the pending ones. It retries until ctx is done or the
-// request timeout has passed, and returns the number of touches that may be lost.
-func (c *Core) CloseTouches(ctx context.Context) (unwritten int) {
-	q := c.touches
-	q.mu.Lock()
-	q.closed = true
-	if q.timer != nil {
-		q.timer.Stop()
-	}
-	q.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, c.config.RequestTimeout)
-	defer cancel()
-	for c.FlushTouches(ctx) != nil && ctx.Err() == nil {
-		select {
-		case <-time.After(c.config.TouchInterval):
-		case <-ctx.Done():
-		}
-	}
-	return c.PendingTouches()
 }

@@ -2,6 +2,8 @@ package core_test
 
 import (
 	"context"
+	"encoding/binary"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -61,9 +63,12 @@ func (l *touchLog) want(t *testing.T, usedMS ...int64) {
 	}
 }
 
-func newCore(l core.Log) *core.Core {
+func newCore(l core.Log) *core.Core { return newCoreWithQueue(l, 1) }
+
+func newCoreWithQueue(l core.Log, touches int) *core.Core {
 	return core.New(core.Config{
-		RequestTimeout: 5 * time.Second, CommandBytes: 1 << 16, PendingTouches: 1, TouchInterval: 250 * time.Millisecond,
+		RequestTimeout: 5 * time.Second, CommandBytes: 1 << 16,
+		PendingTouches: touches, TouchInterval: 250 * time.Millisecond,
 	}, fsm.New(fsm.Options{}), l)
 }
 
@@ -75,7 +80,8 @@ func queue(t *testing.T, c *core.Core, usedMS int64) {
 }
 
 func tryQueue(c *core.Core, usedMS int64) bool {
-	return c.QueueTouch(fsm.KeyOwner{Name: "ada"}, &fsmpb.Touch{Id: make([]byte, session.IDBytes), UsedMs: usedMS})
+	touch := &fsmpb.Touch{Id: make([]byte, session.IDBytes), UsedMs: usedMS}
+	return c.QueueTouch(core.AsyncTouch{Touch: touch, Caller: batching.TouchFlow(fsm.KeyOwner{Name: "ada"}, "")})
 }
 
 func TestQueueTouch_RetriesLatestUse(t *testing.T) {
@@ -134,4 +140,127 @@ func TestCloseTouches_RetriesUntilRequestTimeout(t *testing.T) {
 			}
 		})
 	}
+}
+
+// roomyLog is a touchLog with unlimited space.
+type roomyLog struct{ touchLog }
+
+func (*roomyLog) TakeShare(batching.Flow, int64) bool { return true }
+
+func touchOfSession(n int) *fsmpb.Touch {
+	return &fsmpb.Touch{Id: binary.BigEndian.AppendUint64(make([]byte, session.IDBytes-8), uint64(n)), UsedMs: 1}
+}
+
+// fill queues touches until one is rejected, and returns their number.
+func fill(c *core.Core, nth func(n int) core.AsyncTouch) (queued int) {
+	for c.QueueTouch(nth(queued)) {
+		queued++
+	}
+	return queued
+}
+
+func applicationFlow(name string) batching.Flow {
+	return batching.TouchFlow(fsm.KeyOwner{Name: name, IsApplication: true}, "")
+}
+
+func TestQueueTouch_OneCallerGetsHalfOfQueue(t *testing.T) {
+	t.Parallel()
+	for name, caller := range map[string]func(n int) batching.Flow{
+		"an application":    func(int) batching.Flow { return applicationFlow("shop") },
+		"a service's users": func(n int) batching.Flow { return batching.TouchFlow(fsm.KeyOwner{Name: fmt.Sprint(n)}, "web") },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCoreWithQueue(&roomyLog{}, 100)
+			touch := func(n int) core.AsyncTouch { return core.AsyncTouch{Touch: touchOfSession(1 + n), Caller: caller(n)} }
+			for round := range 2 {
+				if got := fill(c, touch); got != 50 {
+					t.Errorf("%s, round %d: queued %d touches, want 50", name, round, got)
+				}
+				queue(t, c, 1)
+				<-time.After(time.Second)
+			}
+		})
+	}
+}
+
+func TestQueueTouch_LimitsWorkOfApplicationAndBatch(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCoreWithQueue(&roomyLog{}, 1000)
+		for _, application := range []string{"shop", "blog"} {
+			save := func(n int) core.AsyncTouch {
+				return core.AsyncTouch{Touch: touchOfSession(n), Caller: applicationFlow(application), Work: time.Millisecond}
+			}
+			if got := fill(c, save); got != 50 {
+				t.Errorf("%s: queued %d ms of work, want 50", application, got)
+			}
+		}
+		<-time.After(150 * time.Millisecond) // less than the interval, and enough for one command of each application
+		if got := c.PendingTouches(); got != 80 {
+			t.Errorf("%d touches are pending after a batch of each application, want 80", got)
+		}
+		<-time.After(2 * time.Second)
+		if got := c.PendingTouches(); got != 0 {
+			t.Errorf("%d touches stay pending", got)
+		}
+	})
+}
+
+// outboxLog completes each batch of a real outbox at once, and adds up the declared work of each group.
+type outboxLog struct {
+	roomyLog
+	outbox *batching.CommandOutbox
+	work   map[string]time.Duration
+}
+
+func newOutboxLog() *outboxLog {
+	l := &outboxLog{work: map[string]time.Duration{}}
+	l.outbox = batching.New(batching.Config{
+		Limits: batching.Limits{
+			QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20, BatchesInFlight: 16,
+		},
+		Validate: func(*fsmpb.Command) error { return nil },
+		Classify: func(*fsmpb.Command) batching.Flow { return batching.ClusterFlow() },
+		Deliver:  l.deliver,
+	})
+	return l
+}
+
+func (l *outboxLog) deliver(b *batching.Batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	commands := b.MarkSent()
+	l.work[b.Group()] += commands.Work()
+	commands.Complete(1, slices.Repeat([]*fsmpb.Result{{}}, len(commands)))
+}
+
+func (l *outboxLog) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	return l.outbox.Submit(ctx, c)
+}
+
+// Flow control holds a group back for its declared work.
+func TestQueueTouch_HeldTimestampsDelayNoOtherTouch(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, shop := newOutboxLog(), applicationFlow("shop")
+		c, group := newCoreWithQueue(l, 100), batching.TimestampFlow(shop.Owner).Group
+		release := l.outbox.Hold(group)
+		c.QueueTouch(core.AsyncTouch{Touch: touchOfSession(1), Caller: shop, Work: 3 * time.Millisecond})
+		<-time.After(time.Second)
+		c.QueueTouch(core.AsyncTouch{Touch: touchOfSession(2), Caller: shop})
+		c.QueueTouch(core.AsyncTouch{Touch: touchOfSession(3), Caller: applicationFlow("blog"), Work: time.Millisecond})
+		queue(t, c, 1)
+		<-time.After(time.Second)
+		if got := c.PendingTouches(); got != 1 {
+			t.Errorf("%d touches are pending, want only the held one", got)
+		}
+
+		<-time.After(time.Minute) // many attempts time out
+		release()
+		<-time.After(time.Second)
+		synctest.Wait()
+		if pending, work := c.PendingTouches(), l.work[group]; pending != 0 || work != 3*time.Millisecond {
+			t.Errorf("after the hold: %d touches are pending and the group has %v of work, want 0 and 3ms", pending, work)
+		}
+	})
 }

@@ -1,0 +1,101 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
+)
+
+// flushInBackground repeats while the group has touches, so an idle node has no timer.
+func (c *Core) flushInBackground(g *touchGroup) {
+	ctx, cancel := context.WithTimeout(context.Background(), c.config.RequestTimeout)
+	defer cancel()
+	err := c.flushTouchGroup(ctx, g) // unwritten touches stay pending
+	q := c.touches
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	g.hasFailed = err != nil
+	switch {
+	case len(g.pending) == 0:
+		delete(q.groups, g.flow)
+	case !q.closed:
+		g.timer.Reset(c.config.TouchInterval)
+	}
+}
+
+// FlushTouches writes the touches that were queued before the call. After an error the rest stays pending. It writes
+// nothing while the cluster is not open, since the state machine would reject it.
+func (c *Core) FlushTouches(ctx context.Context) error {
+	c.touches.mu.Lock()
+	groups := slices.Collect(maps.Values(c.touches.groups))
+	c.touches.mu.Unlock()
+
+	errs := make([]error, len(groups))
+	var flushes sync.WaitGroup
+	for i, g := range groups {
+		flushes.Go(func() { errs[i] = c.flushTouchGroup(ctx, g) })
+	}
+	flushes.Wait()
+	return cmp.Or(errs...)
+}
+
+func (c *Core) flushTouchGroup(ctx context.Context, g *touchGroup) error {
+	ctx = batching.WithQueueFlow(ctx, g.flow)
+	for touches := c.touches.beginFlush(g); len(touches) > 0; {
+		if c.fsm.MigrationPhase() != fsm.PhaseOpen {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return contract.ErrNoQuorum()
+		}
+		batch, work := nextTouchBatch(touches)
+		kind := &fsmpb.Command_TouchBatch{TouchBatch: &fsmpb.TouchBatch{Touches: batch}}
+		if _, _, err := c.Submit(batching.WithWork(ctx, work), &fsmpb.Command{Kind: kind}); err != nil {
+			return err
+		}
+		c.touches.remove(g, batch)
+		touches = touches[len(batch):]
+	}
+	return nil
+}
+
+// nextTouchBatch returns the first touches that fit into one log entry, at least one.
+func nextTouchBatch(touches []AsyncTouch) (batch []*fsmpb.Touch, work time.Duration) {
+	for _, t := range touches[:min(len(touches), fsm.MaxBatchTouches)] {
+		if len(batch) > 0 && work+t.Work > batching.MaxEntryWork {
+			break
+		}
+		batch = append(batch, t.Touch)
+		work += t.Work
+	}
+	return batch, work
+}
+
+// CloseTouches makes all later touches synchronous and writes the pending ones. It retries until ctx is done or the
+// request timeout has passed, and returns the number of touches that may be lost.
+func (c *Core) CloseTouches(ctx context.Context) (unwritten int) {
+	q := c.touches
+	q.mu.Lock()
+	q.closed = true
+	for _, g := range q.groups {
+		g.timer.Stop()
+	}
+	q.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, c.config.RequestTimeout)
+	defer cancel()
+	for c.FlushTouches(ctx) != nil && ctx.Err() == nil {
+		select {
+		case <-time.After(c.config.TouchInterval):
+		case <-ctx.Done():
+		}
+	}
+	return c.PendingTouches()
+}
