@@ -167,6 +167,20 @@ func TestForwardAuth_ProxiesLimitConnections(t *testing.T) {
 	}
 }
 
+func TestForwardAuth_HAProxyRejectsHTTP2(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	p := startLimitedProxy(t, proxies()[2], "haproxy.cfg", nil)
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	defer transport.CloseIdleConnections()
+	response, err := (&http.Client{Transport: transport}).Get("http://" + p.address)
+	if err == nil {
+		response.Body.Close()
+		t.Errorf("got %s %s, want an error", response.Proto, response.Status)
+	}
+}
+
 // Envoy's default circuit breakers allow a site 1,024 connections, including WebSockets.
 func TestForwardAuth_EnvoyServesBesideManyLongRequests(t *testing.T) {
 	testutil.RequireExternal(t, nil)
