@@ -8,11 +8,17 @@ import (
 // maxLockExtension bounds how long Apply keeps the lock across slices, and thus what that adds to a read.
 const maxLockExtension = 10 * time.Millisecond
 
+// tryLocker is the write side of a sync.RWMutex. Benchmarks wrap it to measure its holds.
+type tryLocker interface {
+	sync.Locker
+	TryLock() bool
+}
+
 // applyLock is the state's write lock as Apply uses it. An entry can have hundreds of slices, and each time that Apply
 // takes the lock, it waits for the slowest current reader. So it keeps the lock for as long as it has waited, and slow
 // readers cannot multiply the duration of an entry. Only the applying goroutine uses it.
 type applyLock struct {
-	mu        *sync.RWMutex
+	mu        tryLocker
 	now       func() time.Time // nil = the lock is released after each slice
 	held      bool
 	keepUntil time.Time // zero = Apply has not waited

@@ -41,3 +41,25 @@ func (m *Machine) ServiceBytes() (total int64) {
 	}
 	return total
 }
+
+// ObserveApplyLock makes Apply call onLock after it has taken the state's lock, and onUnlock before it releases it.
+func (m *Machine) ObserveApplyLock(onLock, onUnlock func()) {
+	m.applyLock.mu = observedLock{tryLocker: &m.mu, onLock: onLock, onUnlock: onUnlock}
+}
+
+type observedLock struct {
+	tryLocker
+	onLock, onUnlock func()
+}
+
+func (observedLock) TryLock() bool { return false }
+
+func (l observedLock) Lock() {
+	l.tryLocker.Lock()
+	l.onLock()
+}
+
+func (l observedLock) Unlock() {
+	l.onUnlock()
+	l.tryLocker.Unlock()
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
@@ -119,6 +120,7 @@ func (f *worstCaseFixture) loadStream() {
 func (f *worstCaseFixture) reset(c worstCase) {
 	for f.exec(operation(fsm.OpDeleteSessions)).Replies[0].Int != 0 {
 	}
+	f.clock += contract.TombstoneLifetime.Milliseconds() // or tombstones would suppress the writes of the next case
 	f.done(operation("flushdb"))
 	for _, key := range worstCaseKeys {
 		op := operation("copy", key, key, "db", "0")
@@ -133,6 +135,9 @@ func (f *worstCaseFixture) reset(c worstCase) {
 	}
 	if uses("$session", "scan 4", "keys", "flush") {
 		f.load(0, "mset ( $session $1k )", f.keyCount("$session"), 200)
+		if f.dryRun(f.operation(0, "exists $session", 1)).Replies[0].Int != 1 {
+			f.t.Fatalf("%v: its sessions were not stored", c)
+		}
 	}
 	if uses("$cart") {
 		f.load(0, "hset $cart"+cartFields, f.keyCount("$cart"), 1)
@@ -181,9 +186,24 @@ func (f *worstCaseFixture) operation(db uint32, template string, n int) *fsmpb.O
 
 var worstCaseConstants = map[string]string{
 	"$1k": randomText(1 << 10), "$64k": strings.Repeat("a", 1<<16-1), "$1m": strings.Repeat("\x55", 1<<20),
+	"$slow1k": shortMatches(1 << 10), "$slow16k": shortMatches(16_000),
 	"$glob":  "*" + strings.Repeat("a", 60) + "b",
 	"$class": "*[" + strings.Repeat("b-c", 20) + "]",
 	"$tiny":  "7.4109846876186981626485318930233205854758970392148714663837852375101326090531e-324",
+}
+
+// shortMatches returns pieces of phrases that recur in the dictionary of package compress. Most are just too short for
+// a match, and the others keep the search from advancing in larger steps.
+func shortMatches(n int) string {
+	const phrases = "org.springframework.security.core.Authentication Ljava/lang/String;Symfony\\Component\\Security"
+	random := rand.New(rand.NewPCG(5, 6))
+	var text []byte
+	for len(text) < n {
+		for _, length := range []int{5, 5, 5, 6} {
+			text = append(text, phrases[random.IntN(len(phrases)-length):][:length]...)
+		}
+	}
+	return string(text[:n])
 }
 
 func randomText(n int) string {
@@ -296,6 +316,7 @@ type appliedCase struct {
 	*fsmpb.TransactResult
 	work keyspace.Work
 	cpu  time.Duration
+	hold time.Duration // the longest part of cpu with the state's lock
 }
 
 // stage returns the entry that applies a transaction. If that needs chunks, it applies all but the last. maxWork is as
@@ -324,13 +345,15 @@ func (f *worstCaseFixture) applyEntry(entry []byte) appliedCase {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	f.index++
+	var lockedAt, hold time.Duration
+	f.m.ObserveApplyLock(func() { lockedAt = threadTime() }, func() { hold = max(hold, threadTime()-lockedAt) })
 	began := threadTime()
 	applied, err := f.m.Apply(f.index, term, entry)
 	cpu := threadTime() - began
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	return appliedCase{applied.Batches[0].Results[0].GetTransact(), applied.Work, cpu}
+	return appliedCase{applied.Batches[0].Results[0].GetTransact(), applied.Work, cpu, hold}
 }
 
 func (f *worstCaseFixture) apply(tx *fsmpb.Transaction, maxWork keyspace.Work) appliedCase {
@@ -374,18 +397,41 @@ func TestWorstCases_AreCharged(t *testing.T) {
 	}
 }
 
-// BenchmarkWorstCases applies each worst case at the work limit, on collections of a million elements. The processor
-// time of an entry bounds its hold of the state's lock. Run it with -benchtime 1x; with -v it prints each case.
+// Encoding allocates, and an overwrite of the same size otherwise hardly does. The test is not parallel, as above.
+func TestTransact_EncodesManySessionsWithoutLock(t *testing.T) {
+	const sessions, sessionBytes = 50, 16_000
+	f := newWorstCaseFixture(t, 10, fsm.MaxWork)
+	c := worstCase{line: "mset ( $login $slow16k )", oneCommand: true}
+	f.apply(f.transaction(c, sessions), 0)
+	entry := f.stage(f.transaction(c, sessions), 0)
+
+	var atLock, inCommit uint64
+	f.m.ObserveApplyLock(func() { atLock = allocatedBytes() }, func() { inCommit = allocatedBytes() - atLock })
+	applied, err := f.m.Apply(f.index+1, term, entry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := applied.Batches[0].Results[0].GetTransact().Outcomes[0].Error; got != "" {
+		t.Fatal(got)
+	}
+	if limit := uint64(sessions * sessionBytes / 2); inCommit > limit {
+		t.Errorf("the last hold of the lock allocated %d bytes, want at most %d", inCommit, limit)
+	}
+}
+
+// BenchmarkWorstCases applies each worst case at the work limit, on collections of a million elements. Run it with
+// -benchtime 1x; with -v it prints each case.
 //
-// max-hold-ms and the times per unit are those of the work itself: a slow case is repeated, and its fastest run counts.
-// max-noisy-hold-ms is the slowest of all runs, with its page faults and its assists to the garbage collector.
+// max-entry-ms is the processor time of the slowest entry, and max-hold-ms that of the longest hold of the state's
+// lock. For these and the times per unit, a slow case is repeated, and its fastest run counts. max-noisy-hold-ms is the
+// longest hold of all runs, with its page faults and its assists to the garbage collector.
 func BenchmarkWorstCases(b *testing.B) { benchmarkWorstCases(b, false) }
 
 // BenchmarkWorstCasesInScripts is BenchmarkWorstCases for the commands of a script, which have a higher limit.
 func BenchmarkWorstCasesInScripts(b *testing.B) { benchmarkWorstCases(b, true) }
 
 func benchmarkWorstCases(b *testing.B, inScript bool) {
-	var longest, noisy time.Duration
+	var entry, longest, noisy time.Duration
 	var slowest worstCase
 	var perUnit []float64
 	for b.Loop() {
@@ -396,23 +442,27 @@ func benchmarkWorstCases(b *testing.B, inScript bool) {
 		for _, c := range worstCases(b) {
 			runs := f.measure(c)
 			got := runs[0]
-			noisy = max(noisy, runs[len(runs)-1].cpu)
-			if got.cpu > longest {
-				longest, slowest = got.cpu, c
+			for _, run := range runs {
+				noisy = max(noisy, run.hold)
+			}
+			entry = max(entry, got.cpu)
+			if got.hold > longest {
+				longest, slowest = got.hold, c
 			}
 			ns := float64(got.cpu) / float64(got.work)
 			if got.work > fsm.MaxWork/10 {
 				perUnit = append(perUnit, ns)
 			}
 			if testing.Verbose() {
-				fmt.Printf("%6.1f ms %9d units %5.2f ns/unit  %v  %.8s\n",
-					got.cpu.Seconds()*1000, got.work, ns, c, got.Outcomes[0].Error)
+				fmt.Printf("%6.1f ms %6.1f ms locked %9d units %5.2f ns/unit  %v  %.8s\n",
+					got.cpu.Seconds()*1000, got.hold.Seconds()*1000, got.work, ns, c, got.Outcomes[0].Error)
 			}
 		}
 	}
 	slices.Sort(perUnit)
 	b.Logf("slowest: %v", slowest)
 	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(entry.Seconds()*1000, "max-entry-ms")
 	b.ReportMetric(longest.Seconds()*1000, "max-hold-ms")
 	b.ReportMetric(noisy.Seconds()*1000, "max-noisy-hold-ms")
 	b.ReportMetric(perUnit[len(perUnit)-1], "max-ns/unit")

@@ -181,7 +181,7 @@ func TestPendingTouch_SurvivesLeaderChange(t *testing.T) {
 // The saves are few enough for one command, but their values are large.
 func TestPendingTouch_LargeSessionsTakeSeveralEntries(t *testing.T) {
 	t.Parallel()
-	const saves = 220
+	const saves = 120
 	c := startCluster(t, 1, func(_ int, config *node.Config) { holdTouches(config) })
 	n, s := c.nodes[0], c.expressSession(0, "shop", 8000)
 	for range saves {

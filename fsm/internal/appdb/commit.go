@@ -7,6 +7,16 @@ import (
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
+// encodeSessions must precede commit.
+func (o *overlay) encodeSessions() error {
+	for _, k := range o.keys {
+		if k.storesSession() {
+			o.encodeSession(k)
+		}
+	}
+	return o.err
+}
+
 // commit applies the overlay to the state. After an error no key of the transaction has changed.
 func (o *overlay) commit() error {
 	for _, k := range o.keys {

@@ -52,3 +52,5 @@ func repliesFromProto(replies []*fsmpb.Reply) (out []keyspace.Reply) {
 	}
 	return out
 }
+
+func (o Outcome) mayCommit() bool { return o.Err == nil && !o.Aborted && !o.Conflict }

@@ -168,10 +168,10 @@ func (o *overlay) nextOwnerHint(key string) *fsmpb.OwnerHint {
 	return hint
 }
 
-// validateSession encodes the value of a session key, and checks that it may be stored.
-func (o *overlay) validateSession(k *txKey) error {
-	if err := o.Reserve(k.Value.Size()); err != nil {
-		return err
+// encodeSession sets the stored form of a session key, or fails the transaction. It only reads the state.
+func (o *overlay) encodeSession(k *txKey) {
+	if o.Reserve(k.Value.Size()) != nil {
+		return
 	}
 	switch v, isOpaque := k.Value.(*opaqueValue); {
 	case !isOpaque:
@@ -181,6 +181,10 @@ func (o *overlay) validateSession(k *txKey) error {
 	default:
 		k.stored = v.stored
 	}
+}
+
+// validateSession checks that an encoded session key may be stored.
+func (o *overlay) validateSession(k *txKey) error {
 	// The second bound keeps a session of many tiny elements cheap to decode.
 	if k.stored.OriginalLen()-1 > o.maxValueBytes || k.Value.Size() > 2*maxValueBlob {
 		return ErrValueTooLarge(o.maxValueBytes)

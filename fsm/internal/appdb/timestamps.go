@@ -18,8 +18,8 @@ const (
 	maxTimestampFieldBytes = 64
 )
 
-// maxRewriteWork bounds the conversion of a Rewrite's value. A touch has two, so a TouchBatch costs at most about as
-// much as two transactions.
+// maxRewriteWork bounds the decoding of a Rewrite's value. A TouchBatch thus costs at most about as much as five
+// transactions, even if its values have grown since a node limited it by Touch.Work.
 const maxRewriteWork = MaxWork / MaxBatchTouches
 
 func isCheapToRewrite(v keyspace.Value) bool {
@@ -28,8 +28,8 @@ func isCheapToRewrite(v keyspace.Value) bool {
 
 // rewriteCost is the work of UpdateTimestamps for a value, which it decodes, hashes and encodes.
 func rewriteCost(v keyspace.Value) keyspace.Work {
-	conversion := valueCost(v.Type(), keyspace.ElementCount(v), v.Size())
-	return loadCost + sessionLoadCost + 2*conversion + keyspace.Work(v.Size())*digestByteCost
+	decoding := valueCost(v.Type(), keyspace.ElementCount(v), v.Size())
+	return loadCost + sessionLoadCost + decoding + keyspace.Work(v.Size())*digestByteCost + encodingCost(v)
 }
 
 // Rewrite is an unconditional command that replaces the string of a session key, or one field of its hash, by text of
@@ -122,7 +122,8 @@ func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) keyspace.W
 	} else {
 		k.Value = keyspace.String(text)
 	}
-	if o.validateSession(k) != nil {
+	o.encodeSession(k)
+	if o.err != nil || o.validateSession(k) != nil {
 		return work
 	}
 	t.sessions.Rewrite(s.Ref, Content{

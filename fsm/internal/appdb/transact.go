@@ -60,7 +60,7 @@ func (o *overlay) runAndCommit(tx *fsmpb.Transaction, ticket uint64, lock sync.L
 	if ticket != 0 { // not before the run, or the next in the queue could start its retry without this commit
 		o.t.deletePlainKey(o.app, reservationDatabase, reservationKey(ticket))
 	}
-	if out.Err != nil || out.Aborted || out.Conflict {
+	if !out.mayCommit() {
 		return out
 	}
 	if o.mustYield(ticket) {

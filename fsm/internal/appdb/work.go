@@ -59,7 +59,11 @@ const (
 	plainCommitCost   keyspace.Work = 2500
 	sessionCommitCost keyspace.Work = 6000 // create, update or remove a session
 	compressByteCost  keyspace.Work = 4    // also to decompress
+	searchByteCost    keyspace.Work = 12   // in addition, to compress text that is full of short matches
 )
+
+// freeSearchBytes of each session have no searchByteCost, so that a batch of 1,000 ordinary sessions fits into MaxWork.
+const freeSearchBytes = 1 << 10
 
 // ErrTooMuchWork rejects a transaction that exceeds MaxWorkOf it, or a read that exceeds maxReadWork.
 const ErrTooMuchWork keyspace.Error = keyspace.CodeTooLarge +
@@ -146,8 +150,17 @@ func (k *txKey) commitCost() (work keyspace.Work) {
 	if _, isOpaque := k.Value.(*opaqueValue); isOpaque {
 		return work + 2*keyspace.CopyCost(k.Value.Size())
 	}
-	// Encoding costs less than decoding, but this way no session grows until it is too expensive to read.
-	return work + valueCost(k.Value.Type(), keyspace.ElementCount(k.Value), k.Value.Size())
+	return work + encodingCost(k.Value)
+}
+
+// encodingCost includes the cost of decoding, so that no session grows until it is too expensive to read.
+func encodingCost(v keyspace.Value) keyspace.Work {
+	work := valueCost(v.Type(), keyspace.ElementCount(v), v.Size())
+	if text, isString := v.(keyspace.String); isString && len(text) >= compress.MaxBytes { // it is not compressed
+		return work
+	}
+	searched := max(0, min(v.Size(), compress.MaxBytes)-freeSearchBytes)
+	return work + keyspace.Work(searched)*searchByteCost
 }
 
 // valueCost returns the cost of converting between a session's value and its compressed blob.

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // Only the applying goroutine changes the state, and a transaction only reads it before its commit. So apply needs the
@@ -28,12 +29,17 @@ func (l *writeLock) release() {
 	}
 }
 
-// runInApply executes tx while the caller holds lock. If tx turns out to be expensive, Charge releases the lock until
-// the run has ended.
+// runInApply executes tx and encodes its sessions, while the caller holds lock. If tx turns out to be expensive, Charge
+// releases the lock until both are done.
 func (o *overlay) runInApply(tx *fsmpb.Transaction, lock sync.Locker) Outcome {
 	o.writeLock = writeLock{Locker: lock}
 	o.begin(tx)
 	out := o.run()
+	if out.mayCommit() {
+		if err := o.encodeSessions(); err != nil {
+			out.TransactionResult = contract.TransactionResult{Err: err}
+		}
+	}
 	if o.writeLock.released {
 		lock.Lock()
 	}
