@@ -163,7 +163,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_TouchSession:
 		return s.touchSession(k.TouchSession, r)
 	case *fsmpb.Command_TouchBatch:
-		return s.touchBatch(k.TouchBatch)
+		return s.touchBatch(k.TouchBatch, r)
 	case *fsmpb.Command_PatchAttributes:
 		return s.patchAttributes(k.PatchAttributes, r)
 	case *fsmpb.Command_RevalidateSession:

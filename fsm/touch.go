@@ -6,6 +6,8 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,7 +25,7 @@ func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Er
 	return nil
 }
 
-func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
+func (s *state) touchBatch(c *fsmpb.TouchBatch, r *fsmpb.Result) *session.Error {
 	if err := check.Count("touches", len(c.Touches), MaxBatchTouches); err != nil {
 		return err
 	}
@@ -32,25 +34,38 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 			return check.Within("touches", err)
 		}
 	}
-	for _, t := range c.Touches {
-		slot := s.findTouched(t)
-		if slot == 0 {
-			continue
+	var work keyspace.Work
+	for applied, t := range c.Touches {
+		if c.MaxWork != 0 && uint64(work) > c.MaxWork {
+			table.SetCount(r, uint64(applied))
+			r.More = true
+			break
 		}
-		switch r := s.sessions.at(slot); {
-		case !r.belongsToApplication():
-			s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.ClockMS)) // the node has checked NoTickle
-			continue
-		case t.Access:
-			sessionKeys{s}.RecordAccess(appdb.SessionRef(slot), min(t.UsedMs, s.ClockMS))
-		case s.sessions.optionalFieldsOf(r).idleMS == t.TtlMs:
-			s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
-		}
-		if t.Timestamps != nil {
-			s.effects.work += s.applications.UpdateTimestamps(sessionKeys{s}.describe(slot), t.Timestamps)
-		}
+		work += s.applyPendingTouch(t)
 	}
+	s.effects.work += work
 	return nil
+}
+
+// applyPendingTouch applies a valid touch, and returns the work for its timestamps.
+func (s *state) applyPendingTouch(t *fsmpb.Touch) keyspace.Work {
+	slot := s.findTouched(t)
+	if slot == 0 {
+		return 0
+	}
+	switch r := s.sessions.at(slot); {
+	case !r.belongsToApplication():
+		s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.ClockMS)) // the node has checked NoTickle
+		return 0
+	case t.Access:
+		sessionKeys{s}.RecordAccess(appdb.SessionRef(slot), min(t.UsedMs, s.ClockMS))
+	case s.sessions.optionalFieldsOf(r).idleMS == t.TtlMs:
+		s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
+	}
+	if t.Timestamps == nil {
+		return 0
+	}
+	return s.applications.UpdateTimestamps(sessionKeys{s}.describe(slot), t.Timestamps)
 }
 
 func checkTouch(t *fsmpb.Touch) *session.Error {

@@ -155,6 +155,29 @@ func TestTouchBatch_SkipsTimestampsOfLargeValue(t *testing.T) {
 	a.wantText(1, "3"+padding)
 }
 
+func TestTouchBatch_StopsAtItsWorkLimit(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.done(setText(1, "0", "shop/ann"))
+	command := touchBatch()
+	batch := command.GetTouchBatch()
+	for _, saved := range []string{"1", "2", "3"} {
+		d := a.dryRun(setText(1, saved, "shop/ann"))
+		d.DeferRewrite(timestampUpdate(saved, 0, "0").Changes)
+		batch.Touches = append(batch.Touches, d.Touches[0].Proto())
+		batch.MaxWork = uint64(d.Touches[0].Work)
+	}
+	if r := a.must(command); !r.More || r.GetCount() != 2 {
+		t.Errorf("with the work of one touch: got %v, want a stop after the second", r)
+	}
+	a.wantText(1, "2")
+	batch.MaxWork *= 3
+	if r := a.must(command); r.More {
+		t.Errorf("with the work of all touches: got %v", r)
+	}
+	a.wantText(1, "3")
+}
+
 // A key with a TTL of 60 s is touched after 10 s. Other commands reach the log before the touch does, 5 s later.
 func TestTouchBatch_SessionKeyChangedMeanwhile(t *testing.T) {
 	t.Parallel()

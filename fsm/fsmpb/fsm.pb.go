@@ -3626,10 +3626,12 @@ func (x *TouchSession) GetUsedMs() int64 {
 }
 
 // TouchBatch records up to 512 uses that a node has validated and acknowledged. It skips sessions that have ended, and
-// only ever advances a last use, so it can be delayed, reordered and repeated. It has no result.
+// only ever advances a last use, so it can be delayed, reordered and repeated. It has a result only if it stops
+// early: then more is set, and count is the number of touches that it has applied, at least one.
 type TouchBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Touches       []*Touch               `protobuf:"bytes,1,rep,name=touches,proto3" json:"touches,omitempty"`
+	MaxWork       uint64                 `protobuf:"varint,2,opt,name=max_work,json=maxWork,proto3" json:"max_work,omitempty"` // it stops once timestamps have taken more keyspace.Work; 0 = no limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3669,6 +3671,13 @@ func (x *TouchBatch) GetTouches() []*Touch {
 		return x.Touches
 	}
 	return nil
+}
+
+func (x *TouchBatch) GetMaxWork() uint64 {
+	if x != nil {
+		return x.MaxWork
+	}
+	return 0
 }
 
 type Touch struct {
@@ -10395,7 +10404,7 @@ type Result struct {
 	//	*Result_Transact
 	Payload       isResult_Payload `protobuf_oneof:"payload"`
 	Successors    []*Successor     `protobuf:"bytes,40,rep,name=successors,proto3" json:"successors,omitempty"` // of a retired key, up to the current key
-	More          bool             `protobuf:"varint,130,opt,name=more,proto3" json:"more,omitempty"`           // RevokeIdentity: sessions are left
+	More          bool             `protobuf:"varint,130,opt,name=more,proto3" json:"more,omitempty"`           // RevokeIdentity, TouchBatch: sessions or touches are left
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11150,10 +11159,11 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06caller\x18\x03 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\x12\x16\n" +
 	"\x06tickle\x18\x14 \x01(\bR\x06tickle\x12\x1c\n" +
 	"\tvalidated\x18Z \x01(\bR\tvalidated\x12\x17\n" +
-	"\aused_ms\x18[ \x01(\x03R\x06usedMs\"@\n" +
+	"\aused_ms\x18[ \x01(\x03R\x06usedMs\"[\n" +
 	"\n" +
 	"TouchBatch\x122\n" +
-	"\atouches\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.TouchR\atouches\"\xd6\x01\n" +
+	"\atouches\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.TouchR\atouches\x12\x19\n" +
+	"\bmax_work\x18\x02 \x01(\x04R\amaxWork\"\xd6\x01\n" +
 	"\x05Touch\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x17\n" +
 	"\aused_ms\x18\x02 \x01(\x03R\x06usedMs\x12\x16\n" +

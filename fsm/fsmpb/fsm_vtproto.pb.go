@@ -3025,6 +3025,11 @@ func (m *TouchBatch) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MaxWork != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxWork))
+		i--
+		dAtA[i] = 0x10
+	}
 	if len(m.Touches) > 0 {
 		for iNdEx := len(m.Touches) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Touches[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -11225,6 +11230,9 @@ func (m *TouchBatch) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.MaxWork != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxWork))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -21150,6 +21158,25 @@ func (m *TouchBatch) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxWork", wireType)
+			}
+			m.MaxWork = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MaxWork |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -18,8 +18,7 @@ const (
 	maxTimestampFieldBytes = 64
 )
 
-// maxRewriteWork bounds the decoding of a Rewrite's value. A TouchBatch thus costs at most about as much as five
-// transactions, even if its values have grown since a node limited it by Touch.Work.
+// maxRewriteWork bounds the decoding of a Rewrite's value, and thus by how much a TouchBatch can exceed its max_work.
 const maxRewriteWork = MaxWork / MaxBatchTouches
 
 func isCheapToRewrite(v keyspace.Value) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/node/batching"
 )
 
@@ -49,6 +50,7 @@ func (c *Core) FlushTouches(ctx context.Context) error {
 
 func (c *Core) flushTouchGroup(ctx context.Context, g *touchGroup) error {
 	ctx = batching.WithQueueFlow(ctx, g.flow)
+	var minWork time.Duration
 	for touches := c.touches.beginFlush(g); len(touches) > 0; {
 		if c.fsm.MigrationPhase() != fsm.PhaseOpen {
 			return nil
@@ -56,25 +58,44 @@ func (c *Core) flushTouchGroup(ctx context.Context, g *touchGroup) error {
 		if ctx.Err() != nil {
 			return contract.ErrNoQuorum()
 		}
-		batch, work := nextTouchBatch(touches)
-		kind := &fsmpb.Command_TouchBatch{TouchBatch: &fsmpb.TouchBatch{Touches: batch}}
-		if _, _, err := c.Submit(batching.WithWork(ctx, work), &fsmpb.Command{Kind: kind}); err != nil {
+		batch, work := nextTouchBatch(touches, minWork)
+		applied, err := c.submitTouches(ctx, batch, work)
+		if err != nil {
 			return err
 		}
-		c.touches.remove(g, batch)
-		touches = touches[len(batch):]
+		if applied < len(batch) { // sessions have grown since their saves
+			minWork = work / time.Duration(applied)
+		}
+		c.touches.remove(g, batch[:applied])
+		touches = touches[applied:]
 	}
 	return nil
 }
 
-// nextTouchBatch returns the first touches that fit into one log entry, at least one.
-func nextTouchBatch(touches []AsyncTouch) (batch []*fsmpb.Touch, work time.Duration) {
+// submitTouches returns how many of the touches were applied, at least one. Like a transaction, they may take half
+// again their declared work.
+func (c *Core) submitTouches(ctx context.Context, touches []*fsmpb.Touch, work time.Duration) (applied int, _ error) {
+	batch := &fsmpb.TouchBatch{Touches: touches, MaxWork: uint64(keyspace.WorkOf(work + work/2))}
+	command := &fsmpb.Command{Kind: &fsmpb.Command_TouchBatch{TouchBatch: batch}}
+	result, _, err := c.Submit(batching.WithWork(ctx, work), command)
+	switch {
+	case err != nil:
+		return 0, err
+	case result.More:
+		return int(result.GetCount()), nil
+	}
+	return len(touches), nil
+}
+
+// nextTouchBatch returns the first touches that fit into one log entry, at least one. Each counts at least minWork.
+func nextTouchBatch(touches []AsyncTouch, minWork time.Duration) (batch []*fsmpb.Touch, work time.Duration) {
 	for _, t := range touches[:min(len(touches), fsm.MaxBatchTouches)] {
-		if len(batch) > 0 && work+t.Work > batching.MaxEntryWork {
+		own := max(t.Work, minWork)
+		if len(batch) > 0 && work+own > batching.MaxEntryWork {
 			break
 		}
 		batch = append(batch, t.Touch)
-		work += t.Work
+		work += own
 	}
 	return batch, work
 }

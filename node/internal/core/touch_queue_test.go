@@ -264,3 +264,35 @@ func TestQueueTouch_HeldTimestampsDelayNoOtherTouch(t *testing.T) {
 		}
 	})
 }
+
+// grownLog applies a batch as if each touch took a millisecond.
+type grownLog struct {
+	roomyLog
+	sent, applied int
+}
+
+func (l *grownLog) Submit(_ context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	touches := len(c.GetTouchBatch().Touches)
+	applied := min(touches, 1+int(c.GetTouchBatch().MaxWork/1e6))
+	l.sent += touches
+	l.applied += applied
+	return &fsmpb.Result{More: applied < touches, Payload: &fsmpb.Result_Count{Count: uint64(applied)}}, 1, nil
+}
+
+func TestFlushTouches_SendsRestOfBatchThatExceedsItsWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const touches = 200
+		l := &grownLog{}
+		c := newCoreWithQueue(l, 1000)
+		for n := range touches {
+			c.QueueTouch(core.AsyncTouch{Touch: touchOfSession(n), Caller: applicationFlow("shop"), Work: 10 * time.Microsecond})
+		}
+		if err := c.FlushTouches(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if l.applied != touches || l.sent > 3*touches || c.PendingTouches() != 0 {
+			t.Errorf("of %d touches, sent %d, applied %d and kept %d", touches, l.sent, l.applied, c.PendingTouches())
+		}
+	})
+}
