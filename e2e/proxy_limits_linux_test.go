@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -165,6 +168,59 @@ func TestForwardAuth_ProxiesLimitConnections(t *testing.T) {
 	if err := p.expect(t, otherClient, http.StatusOK, "/"); err != nil {
 		t.Errorf("from another address: %v", err)
 	}
+}
+
+// Each connection that a proxy closes keeps one of its ports for a minute, so one client could use them all up.
+func TestForwardAuth_ProxiesReuseConnections(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	const requests = 50
+	c := startCluster(t, 1, withCookie)
+	login := trustedLogin(c.admin(), "ann", fields{"site": "localhost"})
+	cookie := "__Host-session=" + c.must(0, http.StatusCreated, login).body.Key
+	for _, p := range append(proxies(), proxyVariants()...) {
+		t.Run(p.name, func(t *testing.T) {
+			node, behind := startCountingRelay(t, c.nodes[0].api), startCountingRelay(t, site(t))
+			l := startProxy(t, &cluster{nodes: []*server{{api: node.address}}}, p, behind.address)
+			loggedIn := script("/")
+			loggedIn.headers["Cookie"] = cookie
+			for status, r := range map[int]request{
+				http.StatusOK: loggedIn, http.StatusUnauthorized: script("/"),
+				http.StatusFound: {method: http.MethodGet, path: "/", headers: map[string]string{"Accept": "text/html"}},
+			} {
+				for range requests {
+					testutil.Eventually(t, "a response", func() error {
+						_, err := l.expect(status, r)
+						return err
+					})
+				}
+				if got := node.connections.Swap(0) + behind.connections.Swap(0); got > requests/2 {
+					t.Errorf("%d requests with status %d took %d connections to the node and the site", requests, status, got)
+				}
+			}
+		})
+	}
+}
+
+// countingRelay passes HTTP requests on, and counts their connections except those of health checks.
+type countingRelay struct {
+	address     string
+	connections atomic.Int32
+}
+
+func startCountingRelay(t *testing.T, to string) *countingRelay {
+	relay, seen := new(countingRelay), new(sync.Map)
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: to})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, isReused := seen.LoadOrStore(r.RemoteAddr, true)
+		if !isReused && r.URL.Path != "/readyz" {
+			relay.connections.Add(1)
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	relay.address = server.Listener.Addr().String()
+	return relay
 }
 
 func TestForwardAuth_HAProxyRejectsHTTP2(t *testing.T) {
