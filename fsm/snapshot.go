@@ -148,20 +148,18 @@ func (s *snapshot) WriteTo(w io.Writer) (written int64, err error) {
 
 // writeSections returns an error if the snapshot ends meanwhile. It leaves an error of b to its Close.
 func (s *snapshot) writeSections(b *block.Writer, sections []table.Section) error {
-	var reported, progress int64
+	var reported, overhead int64
 	for _, section := range sections {
 		for record := range section.Records {
 			if !b.Write(section.Kind, record) {
 				return nil
 			}
-			if section.Kind == block.Sessions || section.Kind == block.Keys {
-				progress++
-			}
+			overhead += overheadBytes(record)
 			if b.Written() == reported {
 				continue
 			}
 			reported = b.Written()
-			if err := s.reportProgress(progress); err != nil {
+			if err := s.reportProgress(reported + overhead); err != nil {
 				return err
 			}
 		}

@@ -18,10 +18,6 @@ const (
 	minRetentionBytes = 16 << 20
 	// A paced snapshot may retain this part of its limit before it has written a record, because it sorts them first.
 	headStartPart = 4
-	// minBlocksPerEntry is for how many blocks an entry waits if a paced snapshot retains more than it has earned. They
-	// take some tens of milliseconds.
-	minBlocksPerEntry = 16
-	blockBytes        = 256 << 10 // of a typical block
 	// heapGapWeight leaves memory for the copies that defragmentation makes before it frees anything.
 	heapGapWeight = 2
 )
@@ -45,12 +41,11 @@ type snapshotHold struct {
 	paced           bool
 	fragmentedBytes int64 // of the arena and the pools when the snapshot began
 	retainedFrom    int64 // state.retainedBytes when the snapshot began
-	records         int64 // of sessions and plain keys, estimated
 	stateBytes      int64 // accounted when the snapshot began
 	overheadBytes   int64 // of the heap beyond stateBytes then
-	totalBytes      int64 // accounted and retained, before the previous entry
+	pace            snapshotPace
 
-	written  atomic.Int64  // of records
+	written  atomic.Int64  // an estimate of the part of stateBytes that is written
 	progress chan struct{} // capacity 1: a block is written, or a reader has left
 
 	mu      sync.Mutex
@@ -66,11 +61,10 @@ func newHold(m *Machine, content *snapshotContent) *snapshotHold {
 	h := &snapshotHold{
 		free:            func() { tracker.End(generation) },
 		fragmentedBytes: s.arena.FragmentedBytes() + s.spareRecordBytes(), retainedFrom: s.retainedBytes(),
-		records:  int64(s.sessions.n + s.applications.KeyRecordCount()),
 		progress: make(chan struct{}, 1), content: content,
 	}
 	h.stateBytes = s.applications.MemoryBytes().Total
-	h.totalBytes = h.stateBytes
+	h.pace = newSnapshotPace(h.stateBytes)
 	if m.heapBytes != nil {
 		h.overheadBytes = max(0, m.heapBytes()-h.stateBytes)
 	}
@@ -123,7 +117,7 @@ func (h *snapshotHold) isBeingRead() bool {
 	return h.readers > 0
 }
 
-// reportProgress records how many sessions and plain keys are written. It returns an error if the snapshot has ended.
+// reportProgress sets snapshotHold.written. It returns an error if the snapshot has ended.
 func (h *snapshotHold) reportProgress(written int64) error {
 	h.written.Store(written)
 	h.wakeApply()
@@ -137,42 +131,19 @@ func (h *snapshotHold) wakeApply() {
 	}
 }
 
-// enforce keeps what the snapshot retains within limitBytes. It waits for a paced snapshot, and cancels any other.
-func (h *snapshotHold) enforce(retainedBytes, limitBytes, maxBlocks int64) {
-	for blocks := int64(0); h.paced && h.isBeingRead() && retainedBytes > h.allowance(limitBytes); blocks++ {
-		if blocks >= maxBlocks && retainedBytes <= limitBytes {
-			return
-		}
+// enforce keeps what the snapshot retains within its limit. It waits for a paced snapshot, and cancels any other.
+func (h *snapshotHold) enforce(use retentionUse) {
+	h.pace.observe(use, h.written.Load())
+	for h.paced && h.isBeingRead() && h.pace.mustWait(use, h.written.Load()) {
 		select {
 		case <-h.progress:
 		case <-h.ended.Done():
 			return
 		}
 	}
-	if retainedBytes > limitBytes {
+	if use.leftBytes() < 0 {
 		h.end(errSnapshotTooSlow)
 	}
-}
-
-// blocksToAwait returns for how much of the snapshot an entry waits at most, while the limit is not exceeded: for the
-// same part as the previous entry has taken of the memory that was left. A large deletion is retained at once, but
-// takes no memory, and so does not stop apply.
-func (h *snapshotHold) blocksToAwait(totalBytes, leftBytes int64) int64 {
-	taken := totalBytes - h.totalBytes
-	h.totalBytes = totalBytes
-	if taken <= 0 || leftBytes <= 0 {
-		return minBlocksPerEntry
-	}
-	part := float64(taken) / float64(taken+leftBytes)
-	return minBlocksPerEntry + int64(part*float64(h.stateBytes/blockBytes))
-}
-
-// allowance returns the part of limitBytes that a paced snapshot has earned by its progress. Writes thus slow down
-// evenly, instead of stopping when the limit is reached.
-func (h *snapshotHold) allowance(limitBytes int64) int64 {
-	headStart := limitBytes / headStartPart
-	done := min(1, float64(h.written.Load())/float64(max(1, h.records)))
-	return headStart + int64(done*float64(limitBytes-headStart))
 }
 
 // boundRetention enforces the limit of each running snapshot: the memory that the budget has left, plus its headroom.
@@ -193,7 +164,7 @@ func (m *Machine) boundRetention() {
 		if !h.paced { // its reader decides for how long defragmentation pauses
 			limit -= heapGapWeight * m.excessHeapGapBytes()
 		}
-		h.enforce(retained, limit, h.blocksToAwait(accounted+retained, limit-retained))
+		h.enforce(retentionUse{accountedBytes: accounted, retainedBytes: retained, limitBytes: limit})
 	}
 }
 

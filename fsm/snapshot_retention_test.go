@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -159,43 +160,96 @@ func TestSnapshot_RetainsNothingOfKeysCreatedSince(t *testing.T) {
 	}
 }
 
-func TestPacedSnapshot_LargeDeletionDelaysEachEntryBriefly(t *testing.T) {
+// slowSnapshot is a paced snapshot that advances only while an entry waits for it. It needs a synctest bubble.
+type slowSnapshot struct {
+	*shop
+	gate    chan struct{}
+	written atomic.Int64
+}
+
+func startSlowSnapshot(t *testing.T, a *shop) *slowSnapshot {
+	s, snapshot := &slowSnapshot{shop: a, gate: make(chan struct{})}, a.m.PacedSnapshot()
+	t.Cleanup(func() { close(s.gate) })
+	go func() {
+		defer snapshot.Release()
+		_, _ = snapshot.WriteTo(s)
+	}()
+	synctest.Wait()
+	return s
+}
+
+func (s *slowSnapshot) Write(p []byte) (int, error) {
+	<-s.gate
+	s.written.Add(int64(len(p)))
+	return len(p), nil
+}
+
+// awaitedBytes applies an operation, and returns for how much of the snapshot that has waited.
+func (s *slowSnapshot) awaitedBytes(op *fsmpb.Operation) int64 {
+	before, applied := s.written.Load(), make(chan struct{})
+	go func() {
+		defer close(applied)
+		s.done(op)
+	}()
+	for {
+		synctest.Wait()
+		select {
+		case <-applied:
+			return s.written.Load() - before
+		default:
+			s.gate <- struct{}{}
+		}
+	}
+}
+
+func TestPacedSnapshot_LargeDeletionDelaysNoSmallWrite(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		a := fullShop(t, plainKeys(heldBytes))
-		s := a.m.PacedSnapshot()
-		file := &gatedWriter{gate: make(chan struct{})}
-		defer close(file.gate)
-		go func() {
-			defer s.Release()
-			_, _ = s.WriteTo(file)
-		}()
-		synctest.Wait()
+		s := startSlowSnapshot(t, fullShop(t, plainKeys(heldBytes)))
 		var keys []string
 		for n := range heldRecords / 3 {
 			keys = append(keys, fmt.Sprint("cache:", n))
 		}
-		a.done(operation("del", keys...))
-		applied := make(chan struct{})
-		go func() {
-			a.done(operation("del", "next"))
-			close(applied)
-		}()
-		blocks := 0
-		for waiting := true; waiting; {
-			synctest.Wait()
-			select {
-			case <-applied:
-				waiting = false
-			default:
-				file.gate <- struct{}{}
-				blocks++
+		s.done(operation("del", keys...))
+		for n := heldRecords - 20; n < heldRecords; n++ {
+			if got := s.awaitedBytes(operation("set", fmt.Sprint("cache:", n), "1")); got != 0 {
+				t.Fatalf("a small write waited for %d bytes of the snapshot", got)
 			}
 		}
-		if blocks == 0 || blocks > 25 {
-			t.Errorf("the next entry waited for %d of about 90 blocks, want 1 to 25", blocks)
-		}
 	})
+}
+
+// The snapshot has 40 MB, and may retain 16 MiB. Most of its records are small, and come before or after the others.
+func TestPacedSnapshot_DelaysLargeWritesEvenly(t *testing.T) {
+	t.Parallel()
+	const largeKeys = 80
+	write := func(n int) *fsmpb.Operation {
+		op := operation("setrange", fmt.Sprint(n), "500000", "x")
+		op.Db = 1
+		return op
+	}
+	for _, smallKeysDB := range []uint32{0, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newShop(t, fsm.Options{})
+			for n := range 3000 {
+				op := operation("set", fmt.Sprint(n), "1")
+				op.Db = smallKeysDB
+				a.done(op)
+			}
+			for n := range largeKeys {
+				a.done(write(n))
+			}
+			a.must(reportMemory(256<<20, ""))
+			s := startSlowSnapshot(t, a)
+			var longest int64
+			for n := range largeKeys {
+				longest = max(longest, s.awaitedBytes(write(n)))
+			}
+			if longest == 0 || longest > 6<<20 {
+				t.Errorf("small keys in database %d: an entry waited for %d bytes, want 1 to 6 MiB", smallKeysDB, longest)
+			}
+		})
+	}
 }
 
 // The copies share their memory with the keys that they replace, so the heap does not grow.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -95,16 +94,6 @@ func stringValue(it *kvstore.Item) string {
 func (t *Table) removePlainKey(a *Application, db int, it *kvstore.Item, reason keyspace.NotifyClass) {
 	t.deletePlainKey(a, db, it.Hash)
 	t.notifyRemoval(a, namedKey{keyID: keyID{db: db}, name: it.Name}, reason)
-}
-
-// KeyRecordCount estimates the records that a snapshot has for the plain keys of all applications.
-func (t *Table) KeyRecordCount() (count int) {
-	for _, a := range t.applications {
-		for db := range a.databases {
-			count += a.databases[db].Len + int(a.databases[db].Bytes/block.KeyRecordBytes)
-		}
-	}
-	return count
 }
 
 // NextExpiryMS returns the earliest time at which a plain key has expired, or false if none has a TTL.
