@@ -67,12 +67,17 @@ func (t *SnapshotTrigger) CountStateGrowth(bytes int64) {
 
 // ShouldSnapshot reports whether the log since the latest snapshot has reached Config.SnapshotBytes or that snapshot's
 // size, whichever is larger. Snapshots thus never cost more writing than the log, however large the state.
-// Config.SnapshotCommands scales in the same proportion. It also reports true if the latest snapshot is damaged, and
-// early on a nearly full disk. It is cheap enough to poll, and does not start a snapshot.
+// Config.SnapshotCommands scales in the same proportion. It also reports true if the latest snapshot is damaged, if
+// the state has shrunk by half of that snapshot's size, and early on a nearly full disk. It is cheap enough to poll,
+// and does not start a snapshot.
 func (t *SnapshotTrigger) ShouldSnapshot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.damaged || (t.space.nearlyFull.Load() && t.since.bytes >= NearlyFullSnapshotBytes) {
+		return true
+	}
+	hasShrunk := uint64(max(0, -t.since.stateBytes)) >= max(t.maxBytes, t.snapshotBytes/2)
+	if hasShrunk && t.since.entries > 0 { // or each restart would load the deleted data, possibly for days
 		return true
 	}
 	share := max(1, float64(t.snapshotBytes)/float64(t.maxBytes))

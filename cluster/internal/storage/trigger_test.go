@@ -53,6 +53,44 @@ func TestTrigger_DueByBytes(t *testing.T) {
 	})
 }
 
+func TestTrigger_DueWhenStateHasShrunk(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, storage.LogStoreBoltDB)
+	cfg.SnapshotBytes = 1000
+	s := open(t, cfg)
+	defer closeStore(t, s)
+	trigger := s.SnapshotTrigger()
+	sized(t, s, 1, 1, 10)
+	trigger.CountStateGrowth(5000)
+	sink := begin(t, s, 1, 1)
+	if _, err := sink.Write(make([]byte, 5000)); err != nil {
+		t.Fatal(err)
+	}
+	if err := sink.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	sized(t, s, 2, 2, 10)
+	for _, growth := range []int64{9000, -9000, -2000} {
+		trigger.CountStateGrowth(growth)
+		if trigger.ShouldSnapshot() {
+			t.Errorf("due after a growth of %d bytes", growth)
+		}
+	}
+	trigger.CountStateGrowth(-1000)
+	if !trigger.ShouldSnapshot() {
+		t.Error("not due after the deletion of 3,000 of 5,000 bytes")
+	}
+
+	if err := begin(t, s, 2, 1).Close(); err != nil {
+		t.Fatal(err)
+	}
+	sized(t, s, 3, 3, 10)
+	if trigger.ShouldSnapshot() {
+		t.Error("still due after the snapshot")
+	}
+}
+
 // A large state is not rewritten for every small growth of the log, even after a restart.
 func TestTrigger_ScalesWithSnapshotSize(t *testing.T) {
 	t.Parallel()
