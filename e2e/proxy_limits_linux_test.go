@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -221,6 +222,28 @@ func startCountingRelay(t *testing.T, to string) *countingRelay {
 	t.Cleanup(server.Close)
 	relay.address = server.Listener.Addr().String()
 	return relay
+}
+
+// The path needs no check, so the nodes' own limit does not apply.
+func TestForwardAuth_ProxiesLimitHeaderSize(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	for _, p := range proxies() {
+		t.Run(p.name, func(t *testing.T) {
+			limited := startLimitedProxy(t, p, "", nil)
+			for bytes, wantServed := range map[int]bool{4 << 10: true, 100 << 10: false} {
+				l, err := httpConnFrom(t, limitedClient, limited.address)
+				if err != nil {
+					t.Fatal(err)
+				}
+				r := script("/robots.txt")
+				r.headers["X-Padding"] = strings.Repeat("a", bytes)
+				if _, err := l.expect(http.StatusOK, r); (err == nil) != wantServed {
+					t.Errorf("a header of %d bytes: got %v, want it served: %v", bytes, err, wantServed)
+				}
+			}
+		})
+	}
 }
 
 func TestForwardAuth_HAProxyRejectsHTTP2(t *testing.T) {

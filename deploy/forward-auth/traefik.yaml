@@ -9,7 +9,9 @@ entryPoints:
   site:
     address: 127.0.0.1:8080
     transport: {respondingTimeouts: {readTimeout: 1h}} # the default aborts uploads after a minute
-    http: {middlewares: [limit-rate@file, limit-concurrency@file]}
+    http:
+      middlewares: [limit-rate@file, limit-concurrency@file]
+      maxHeaderBytes: 49152 # the default of 1 MiB lets few connections use much memory
   # Balances the checks over the ready nodes, because forwardAuth takes a single address.
   checks:
     address: 127.0.0.1:8081
