@@ -143,16 +143,18 @@ func TestDryRun_LargeValueIsNoRewrite(t *testing.T) {
 	}
 }
 
-// Otherwise a batch of touches could process far more bytes than a transaction may.
-func TestTouchBatch_SkipsTimestampsOfLargeValue(t *testing.T) {
+// Without a bound, one touch could cost far more than its batch has declared.
+func TestTouchBatch_SkipsTimestampsOnlyOfVeryLargeValue(t *testing.T) {
 	t.Parallel()
-	a, padding := newShop(t, fsm.Options{}), strings.Repeat("x", 64<<10)
-	a.done(setText(1, "3", "shop/ann"))
-	touch := a.dryRun(setText(1, "3", "shop/ann")).Touches[0].Proto()
-	touch.Timestamps = timestampUpdate("5"+padding, 0, "3")
-	a.done(setText(1, "3"+padding, "shop/ann"))
-	a.must(touchBatch(touch))
-	a.wantText(1, "3"+padding)
+	for bytes, want := range map[int]string{64 << 10: "5", 1_000_000: "3"} {
+		a, padding := newShop(t, fsm.Options{}), strings.Repeat("x", bytes)
+		a.done(setText(1, "3", "shop/ann"))
+		touch := a.dryRun(setText(1, "3", "shop/ann")).Touches[0].Proto()
+		touch.Timestamps = timestampUpdate("5"+padding, 0, "3")
+		a.done(setText(1, "3"+padding, "shop/ann"))
+		a.must(touchBatch(touch))
+		a.wantText(1, want+padding)
+	}
 }
 
 func TestTouchBatch_StopsAtItsWorkLimit(t *testing.T) {

@@ -18,8 +18,13 @@ const (
 	maxTimestampFieldBytes = 64
 )
 
-// maxRewriteWork bounds the decoding of a Rewrite's value, and thus by how much a TouchBatch can exceed its max_work.
-const maxRewriteWork = MaxWork / MaxBatchTouches
+const (
+	// maxRewriteWork bounds the decoding of a Rewrite's value.
+	maxRewriteWork = MaxWork / MaxBatchTouches
+	// maxGrownRewriteWork bounds it in apply, where a hash may have gained fields since. A TouchBatch can exceed its
+	// max_work by one such value.
+	maxGrownRewriteWork = MaxPipelineWork
+)
 
 func isCheapToRewrite(v keyspace.Value) bool {
 	return valueCost(v.Type(), keyspace.ElementCount(v), v.Size()) <= maxRewriteWork
@@ -103,9 +108,9 @@ func CheckTimestampUpdate(u *fsmpb.TimestampUpdate) *session.Error {
 // aborts no watching transaction, because the save was acknowledged before any WATCH that is in effect.
 func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) keyspace.Work {
 	o := t.newView(t.ApplicationOf(s.Group))
-	o.maxWork = loadCost + sessionLoadCost + maxRewriteWork
+	o.maxWork = loadCost + sessionLoadCost + maxGrownRewriteWork
 	k := o.loadKey(t.keyOf(s))
-	if o.err != nil { // the value has grown since the save
+	if o.err != nil { // the value has grown too much since the save
 		return o.work
 	}
 	if k.Value == nil {

@@ -166,8 +166,10 @@ func applicationFlow(name string) batching.Flow {
 func TestQueueTouch_OneCallerGetsHalfOfQueue(t *testing.T) {
 	t.Parallel()
 	for name, caller := range map[string]func(n int) batching.Flow{
-		"an application":    func(int) batching.Flow { return applicationFlow("shop") },
-		"a service's users": func(n int) batching.Flow { return batching.TouchFlow(fsm.KeyOwner{Name: fmt.Sprint(n)}, "web") },
+		"an application": func(int) batching.Flow { return applicationFlow("shop") },
+		"a service's users": func(n int) batching.Flow {
+			return batching.TouchFlow(fsm.KeyOwner{Name: fmt.Sprint(n)}, "web")
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCoreWithQueue(&roomyLog{}, 100)
