@@ -62,7 +62,8 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 // delegationGrowth returns what a delegation adds to the sessions of the parent's user.
 func (s *state) delegationGrowth(c *fsmpb.DelegateSession, parent sessionSlot) userGrowth {
 	r := s.sessions.at(parent)
-	return userGrowth{user: r.user, permanent: r.isPermanent(), kib: sessionChargeKiB(len(c.UserAgent)), keep: parent}
+	kib := sessionChargeKiB(len(c.UserAgent))
+	return userGrowth{user: r.user, policy: r.policy, permanent: r.isPermanent(), kib: kib, keep: parent}
 }
 
 // validateDelegation performs the validation that does not depend on the state.

@@ -117,7 +117,8 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 		return err
 	}
 	kib := sessionChargeKiB(len(l.attributes) + len(c.UserAgent) + len(c.External.GetProvider().GetTokens()))
-	victims, err := s.planQuotaEviction(userGrowth{user: l.user, permanent: l.flags&sessionPermanent != 0, kib: kib})
+	growth := userGrowth{user: l.user, policy: l.policy, permanent: l.flags&sessionPermanent != 0, kib: kib}
+	victims, err := s.planQuotaEviction(growth)
 	if err != nil && !l.isByAdmin() {
 		return err
 	}

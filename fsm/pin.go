@@ -89,7 +89,7 @@ func (s *state) checkPin(slot userSlot, p session.Pin) *session.Error {
 // user who has not logged in here yet.
 func (s *state) hasActiveNativeSession(user userSlot) bool {
 	for _, head := range s.users.links.At(user).heads {
-		for slot := head; slot != 0; slot = s.nextSkippingApplications(slot) {
+		for slot := head; slot != 0; slot = s.nextOfUser(slot, allPolicies) {
 			if !s.sessions.at(slot).belongsToApplication() && s.isActive(slot) {
 				return true
 			}

@@ -113,7 +113,7 @@ func (s *state) removalsByEviction(c *fsmpb.CreateSession, node string) int {
 	l.old, _ = s.findPresentedKey(c.GetReplaces(), node)
 	copy(l.address[:], c.GetAddress())
 	setFlag(&l.flags, sessionPermanent, c.GetPermanent())
-	growth := userGrowth{user: user, permanent: c.GetPermanent(), kib: estimateChargeKiB(c)}
+	growth := userGrowth{user: user, policy: index, permanent: c.GetPermanent(), kib: estimateChargeKiB(c)}
 	return max(s.removalsByUserLimit(user, p), s.removalsBySharedLimits(&l), s.removalsByQuota(growth))
 }
 

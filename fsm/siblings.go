@@ -30,6 +30,23 @@ func (s *state) removeFromUserIndex(slot sessionSlot, rec *sessionRec) {
 	}
 }
 
+// nextOfUser returns the user's next session in the order of creation, or 0. From an application's session, or one
+// outside policies, it goes to the next native one within them, because other callers decide how many lie between.
+func (s *state) nextOfUser(slot sessionSlot, policies policyInterval) sessionSlot {
+	r := s.sessions.at(slot)
+	user := s.users.links.At(r.user)
+	if r.belongsToApplication() || !policies.contains(r.policy) {
+		revocation := s.users.revocationsOf(s.users.at(r.user)).forSessionList(r.isPermanent())
+		if r.seq >= revocation.notBefore { // so the later ones are in the treap
+			return s.sessions.treap(ofUser).oldestNativeAfter(*user.treapRoot(r.isPermanent()), policies, r.seq)
+		}
+	}
+	if next := s.sessions.nextInRing(slot, ofUser); next != *user.ringHead(r.isPermanent()) {
+		return next
+	}
+	return 0
+}
+
 func (ss *sessionTable) addToAddressIndex(slot sessionSlot, address [16]byte) {
 	if address == ([16]byte{}) {
 		return

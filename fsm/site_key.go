@@ -50,7 +50,8 @@ func (s *state) createSiteKey(c *fsmpb.CreateSiteKey, r *fsmpb.Result) *session.
 	if s.sessions.isKeyTaken(key) || s.sessions.findByID(id) != 0 {
 		return reject.ConcurrentChange("key_hash")
 	}
-	victims, err := s.planQuotaEviction(userGrowth{user: creator.user, permanent: true, kib: sessionChargeKiB(0)})
+	growth := userGrowth{user: creator.user, policy: creator.policy, permanent: true, kib: sessionChargeKiB(0)}
+	victims, err := s.planQuotaEviction(growth)
 	if err != nil {
 		return err
 	}

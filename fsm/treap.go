@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/hydrastore/hydrastore/internal/contract"
+
 // treapNode is a session's node in the treap of one user or client network.
 type treapNode struct {
 	left, right sessionSlot
@@ -93,24 +95,50 @@ func (t sessionTreap) oldestNative(root sessionSlot) sessionSlot {
 	return t.nodeCopy(root).oldestNative
 }
 
-// oldestNativeAfter returns the oldest session that belongs to no application and has a sequence number above seq, or
-// 0. It takes O(log n) for each such session that is older.
-func (t sessionTreap) oldestNativeAfter(root sessionSlot, seq uint64) sessionSlot {
+// policyInterval selects the policies with the indexes first to last.
+type policyInterval struct{ first, last uint8 }
+
+var allPolicies = policyInterval{last: contract.MaxPolicies - 1}
+
+func onlyPolicy(index uint8) policyInterval { return policyInterval{first: index, last: index} }
+
+func (i policyInterval) contains(index uint8) bool { return i.first <= index && index <= i.last }
+
+// narrow returns the smallest subtree that has all sessions of the policies. Its root is one of them, or 0.
+func (t sessionTreap) narrow(root sessionSlot, policies policyInterval) sessionSlot {
+	for root != 0 && !policies.contains(t.sessions.at(root).policy) {
+		if t.sessions.at(root).policy < policies.first {
+			root = t.nodeCopy(root).right
+		} else {
+			root = t.nodeCopy(root).left
+		}
+	}
+	return root
+}
+
+// oldestNativeAfter returns the oldest session of the policies that belongs to no application and has a sequence number
+// above seq, or 0. It takes O(log n) for each such session that is older.
+func (t sessionTreap) oldestNativeAfter(root sessionSlot, policies policyInterval, seq uint64) sessionSlot {
+	root = t.narrow(root, policies)
 	found := t.oldestNative(root)
-	if found == 0 || t.sessions.at(found).seq > seq {
+	if found == 0 {
+		return 0
+	}
+	if r := t.sessions.at(found); r.seq > seq && policies.contains(r.policy) {
 		return found
 	}
 	k := t.nodeCopy(root)
-	found = t.sessions.older(t.oldestNativeAfter(k.left, seq), t.oldestNativeAfter(k.right, seq))
+	found = t.sessions.older(t.oldestNativeAfter(k.left, policies, seq), t.oldestNativeAfter(k.right, policies, seq))
 	if t.sessions.at(root).seq > seq {
 		found = t.sessions.older(found, t.sessions.ifNative(root))
 	}
 	return found
 }
 
-// containsNative reports whether a session that belongs to no application satisfies f. It takes O(log n) for each such
-// session, however many others there are.
-func (t sessionTreap) containsNative(root sessionSlot, f func(sessionSlot) bool) bool {
+// containsNative reports whether a session of the policies that belongs to no application satisfies f. It takes
+// O(log n) for each such session, however many others there are.
+func (t sessionTreap) containsNative(root sessionSlot, policies policyInterval, f func(sessionSlot) bool) bool {
+	root = t.narrow(root, policies)
 	if t.oldestNative(root) == 0 {
 		return false
 	}
@@ -118,7 +146,7 @@ func (t sessionTreap) containsNative(root sessionSlot, f func(sessionSlot) bool)
 		return true
 	}
 	k := t.nodeCopy(root)
-	return t.containsNative(k.left, f) || t.containsNative(k.right, f)
+	return t.containsNative(k.left, policies, f) || t.containsNative(k.right, policies, f)
 }
 
 // updateAggregates recomputes the subtree aggregates of node n.
