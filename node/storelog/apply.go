@@ -39,6 +39,7 @@ type appliedEntry struct {
 	id, version string
 	bytes       int64
 	work        keyspace.Work
+	stateGrowth int64 // in bytes; negative if the state has shrunk
 }
 
 // removeEntriesUpTo removes and returns the entries up to a number.
@@ -164,15 +165,17 @@ func (l *Log) recordAppliedHead(h *logHead) {
 	if known == nil || known.Snapshot.ID == h.Snapshot.ID {
 		return
 	}
-	var bytes, work int64
+	var bytes, work, stateGrowth int64
 	for _, e := range l.position.entries {
 		if e.number > h.Snapshot.Number {
 			bytes += e.bytes
 			work += int64(e.work)
+			stateGrowth += e.stateGrowth
 		}
 	}
 	l.snapshots.bytes.Store(bytes)
 	l.snapshots.work.Store(work)
+	l.snapshots.stateGrowth.Store(stateGrowth)
 	if !l.snapshots.writing.Load() { // a snapshot in progress needs the entry ids, to delete those entries
 		l.position.removeEntriesUpTo(h.Previous.Number)
 	}
@@ -332,6 +335,7 @@ func (l *Log) applyEntry(id string, e entry) error {
 		)}
 	}
 	began := l.config.Monotonic()
+	stateBytes := l.machine.MemoryBytes()
 	applied, err := l.machine.Apply(l.position.number+1, term, e.data)
 	if err != nil {
 		l.config.Fatal(fmt.Errorf("apply the log in the store: %w", err))
@@ -339,10 +343,12 @@ func (l *Log) applyEntry(id string, e entry) error {
 	}
 	l.metrics.applySeconds.Observe((l.config.Monotonic() - began).Seconds())
 	l.position.number, l.position.id = applied.Index, id
-	size := int64(len(e.data) + len(e.recent))
-	l.snapshots.bytes.Add(size)
-	l.snapshots.work.Add(int64(applied.Work))
-	l.position.entries = append(l.position.entries, appliedEntry{applied.Index, id, e.version, size, applied.Work})
+	record := appliedEntry{
+		number: applied.Index, id: id, version: e.version,
+		bytes: int64(len(e.data) + len(e.recent)), work: applied.Work, stateGrowth: l.machine.MemoryBytes() - stateBytes,
+	}
+	l.snapshots.count(record)
+	l.position.entries = append(l.position.entries, record)
 	l.hooks.Applied(applied)
 	l.applied.Store(applied.Index)
 	if w, own := l.waiting.Load(id); own {

@@ -27,11 +27,18 @@ const (
 
 // localSnapshotState is this server's snapshot state.
 type localSnapshotState struct {
-	writing atomic.Bool
-	bytes   atomic.Int64 // size of the entries applied since the newest snapshot
-	work    atomic.Int64 // their fsm.ApplyResult.Work
+	writing     atomic.Bool
+	bytes       atomic.Int64 // size of the entries applied since the newest snapshot
+	work        atomic.Int64 // their fsm.ApplyResult.Work
+	stateGrowth atomic.Int64 // their appliedEntry.stateGrowth
 	// fullRetryAt is the monotonic time before which a full store alone is no reason to compact again.
 	fullRetryAt atomic.Int64
+}
+
+func (s *localSnapshotState) count(e appliedEntry) {
+	s.bytes.Add(e.bytes)
+	s.work.Add(int64(e.work))
+	s.stateGrowth.Add(e.stateGrowth)
 }
 
 // isSnapshotDue reports whether h, which this server has applied, needs a new snapshot that no other server is writing.
@@ -50,7 +57,8 @@ func (l *Log) isSnapshotWriterSilent(h *logHead) bool {
 	return silenceMS > (claimSilenceLimit + l.config.Poll).Milliseconds()
 }
 
-// needsSnapshot reports whether the log has a gap, has grown enough since its snapshot, or must free memory.
+// needsSnapshot reports whether the log has a gap, has grown enough since its snapshot, or must free memory. It
+// also does if much of the snapshot has been deleted, which each new server would otherwise load.
 func (l *Log) needsSnapshot(h *logHead) bool {
 	entries, bytes := h.Number-h.Snapshot.Number, l.snapshots.bytes.Load()
 	switch {
@@ -59,6 +67,8 @@ func (l *Log) needsSnapshot(h *logHead) bool {
 	case entries >= l.config.SnapshotEntries, bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes):
 		return true
 	case l.snapshots.work.Load() >= workPerSnapshotByte*max(l.config.SnapshotBytes, h.Snapshot.Bytes):
+		return true
+	case -l.snapshots.stateGrowth.Load() >= max(l.config.SnapshotBytes, h.Snapshot.Bytes/2):
 		return true
 	case l.isStoreNearlyFull() && bytes >= reserveBytes(h)-h.Snapshot.Bytes:
 		return true

@@ -43,6 +43,7 @@ func (l *Log) loadSnapshot(ctx context.Context, ref snapshotRef) error {
 	l.position = appliedPosition{number: ref.Number, id: ref.Entry}
 	l.snapshots.bytes.Store(0)
 	l.snapshots.work.Store(0)
+	l.snapshots.stateGrowth.Store(0)
 	l.hooks.Restored()
 	l.applied.Store(ref.Number)
 	return nil

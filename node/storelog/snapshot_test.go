@@ -120,21 +120,52 @@ func TestSnapshot_DueByBytesAlone(t *testing.T) {
 	a.awaitSnapshots(t, 1)
 }
 
+func createShop() *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: &fsmpb.PutApplication{
+		Name: "shop", Create: true, Salt: make([]byte, 32), Caller: &fsmpb.Caller{System: true},
+		Settings: &fsmpb.ApplicationSettings{Policy: session.DefaultPolicyName},
+	}}}
+}
+
+func shopTransaction(operations ...*fsmpb.Operation) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
+		Caller: &fsmpb.Caller{System: true}, Application: "shop",
+		Transactions: []*fsmpb.Transaction{{Operations: operations, Seed: make([]byte, session.IDBytes)}},
+	}}}
+}
+
 func TestSnapshot_DueByWorkAlone(t *testing.T) {
 	t.Parallel()
 	a := start(t, newMemory(), func(c *configuration) { c.SnapshotBytes = 64 << 10 })
-	system := &fsmpb.Caller{System: true}
-	a.submit(t, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: &fsmpb.PutApplication{
-		Name: "shop", Create: true, Salt: make([]byte, 32), Caller: system,
-		Settings: &fsmpb.ApplicationSettings{Policy: session.DefaultPolicyName},
-	}}})
+	a.submit(t, createShop())
 	grow := &fsmpb.Operation{Name: "setrange", Args: [][]byte{[]byte("pk"), []byte("1000000"), []byte("x")}}
-	a.submit(t, &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
-		Caller: system, Application: "shop", Transactions: []*fsmpb.Transaction{
-			{Operations: slices.Repeat([]*fsmpb.Operation{grow}, 20), Seed: make([]byte, session.IDBytes)},
-		},
-	}}})
+	a.submit(t, shopTransaction(slices.Repeat([]*fsmpb.Operation{grow}, 20)...))
 	a.awaitSnapshots(t, 1)
+}
+
+func TestSnapshot_DueOnceAfterLargeDeletion(t *testing.T) {
+	t.Parallel()
+	a := newServer(t, newMemory(), func(c *configuration) { c.SnapshotBytes = 64 << 10 })
+	a.confirm(t)
+	key := []byte("pk")
+	for i, step := range []struct {
+		command       *fsmpb.Command
+		wantSnapshots float64
+	}{
+		{createShop(), 0},
+		{shopTransaction(&fsmpb.Operation{Name: "set", Args: [][]byte{key, make([]byte, 100<<10)}}), 1},
+		{policy("one"), 1},
+		{shopTransaction(&fsmpb.Operation{Name: "del", Args: [][]byte{key}}), 2},
+		{policy("two"), 2},
+	} {
+		a.submit(t, step.command)
+		if err := a.Compact(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.metric(t, "store_snapshots_total"); got != step.wantSnapshots {
+			t.Fatalf("got %v snapshots after step %d, want %v", got, i, step.wantSnapshots)
+		}
+	}
 }
 
 // writeThroughSmallStore appends 24 MiB of entries that leave the state small. It retries while the store is full.
