@@ -178,9 +178,9 @@ func TestChallenge_SurvivesLeaderChanges(t *testing.T) {
 	})
 }
 
-// The same response sent to two nodes concurrently is accepted once.
+// The same response sent to two nodes concurrently is accepted once. The test is not parallel: a node runs one user's
+// checks in turn, and sheds that backlog if other tests make each check take seconds.
 func TestChallenge_ConcurrentUseAcceptedOnce(t *testing.T) {
-	t.Parallel()
 	rounds := testutil.Count(50, 1000)
 	if electionTimeout > time.Second { // under the race detector
 		rounds = min(rounds, 100)
