@@ -34,38 +34,50 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch, r *fsmpb.Result) *session.Error 
 			return check.Within("touches", err)
 		}
 	}
-	var work keyspace.Work
-	for applied, t := range c.Touches {
-		if c.MaxWork != 0 && uint64(work) > c.MaxWork {
-			table.SetCount(r, uint64(applied))
-			r.More = true
-			break
-		}
-		work += s.applyPendingTouch(t)
-	}
+	applied, work := s.applyPendingTouches(c)
 	s.effects.work += work
+	if applied < len(c.Touches) {
+		table.SetCount(r, uint64(applied))
+		r.More = true
+	}
 	return nil
 }
 
-// applyPendingTouch applies a valid touch, and returns the work for its timestamps.
-func (s *state) applyPendingTouch(t *fsmpb.Touch) keyspace.Work {
+// applyPendingTouches applies as many touches of a valid batch as its MaxWork allows.
+func (s *state) applyPendingTouches(c *fsmpb.TouchBatch) (applied int, work keyspace.Work) {
+	limited := c.MaxWork != 0
+	for i, t := range c.Touches {
+		if limited && uint64(work) > c.MaxWork {
+			return i, work
+		}
+		own, done := s.applyPendingTouch(t, limited)
+		work += own
+		if !done {
+			return i, work
+		}
+	}
+	return len(c.Touches), work
+}
+
+// applyPendingTouch applies a valid touch. limited and the results are those of appdb.Table.UpdateTimestamps.
+func (s *state) applyPendingTouch(t *fsmpb.Touch, limited bool) (_ keyspace.Work, done bool) {
 	slot := s.findTouched(t)
 	if slot == 0 {
-		return 0
+		return 0, true
 	}
 	switch r := s.sessions.at(slot); {
 	case !r.belongsToApplication():
 		s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.ClockMS)) // the node has checked NoTickle
-		return 0
+		return 0, true
 	case t.Access:
 		sessionKeys{s}.RecordAccess(appdb.SessionRef(slot), min(t.UsedMs, s.ClockMS))
 	case s.sessions.optionalFieldsOf(r).idleMS == t.TtlMs:
 		s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
 	}
 	if t.Timestamps == nil {
-		return 0
+		return 0, true
 	}
-	return s.applications.UpdateTimestamps(sessionKeys{s}.describe(slot), t.Timestamps)
+	return s.applications.UpdateTimestamps(sessionKeys{s}.describe(slot), t.Timestamps, limited)
 }
 
 func checkTouch(t *fsmpb.Touch) *session.Error {

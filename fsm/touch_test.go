@@ -144,7 +144,7 @@ func TestDryRun_LargeValueIsNoRewrite(t *testing.T) {
 }
 
 // Without a bound, one touch could cost far more than its batch has declared.
-func TestTouchBatch_SkipsTimestampsOnlyOfVeryLargeValue(t *testing.T) {
+func TestTouchBatch_WithWorkLimitStopsAtVeryLargeValue(t *testing.T) {
 	t.Parallel()
 	for bytes, want := range map[int]string{64 << 10: "5", 1_000_000: "3"} {
 		a, padding := newShop(t, fsm.Options{}), strings.Repeat("x", bytes)
@@ -152,8 +152,14 @@ func TestTouchBatch_SkipsTimestampsOnlyOfVeryLargeValue(t *testing.T) {
 		touch := a.dryRun(setText(1, "3", "shop/ann")).Touches[0].Proto()
 		touch.Timestamps = timestampUpdate("5"+padding, 0, "3")
 		a.done(setText(1, "3"+padding, "shop/ann"))
-		a.must(touchBatch(touch))
+		limited := touchBatch(touch)
+		limited.GetTouchBatch().MaxWork = 1
+		if r := a.must(limited); r.More != (want == "3") || r.GetCount() != 0 {
+			t.Errorf("with %d bytes: got %v", bytes, r)
+		}
 		a.wantText(1, want+padding)
+		a.must(touchBatch(touch))
+		a.wantText(1, "5"+padding)
 	}
 }
 

@@ -3627,11 +3627,11 @@ func (x *TouchSession) GetUsedMs() int64 {
 
 // TouchBatch records up to 512 uses that a node has validated and acknowledged. It skips sessions that have ended, and
 // only ever advances a last use, so it can be delayed, reordered and repeated. It has a result only if it stops
-// early: then more is set, and count is the number of touches that it has applied, at least one.
+// early: then more is set, and count is the number of touches that it has applied.
 type TouchBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Touches       []*Touch               `protobuf:"bytes,1,rep,name=touches,proto3" json:"touches,omitempty"`
-	MaxWork       uint64                 `protobuf:"varint,2,opt,name=max_work,json=maxWork,proto3" json:"max_work,omitempty"` // it stops once timestamps have taken more keyspace.Work; 0 = no limit
+	MaxWork       uint64                 `protobuf:"varint,2,opt,name=max_work,json=maxWork,proto3" json:"max_work,omitempty"` // it stops once timestamps have taken more keyspace.Work, or at a very large value; 0 = no limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"errors"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -21,8 +22,8 @@ const (
 const (
 	// maxRewriteWork bounds the decoding of a Rewrite's value.
 	maxRewriteWork = MaxWork / MaxBatchTouches
-	// maxGrownRewriteWork bounds it in apply, where a hash may have gained fields since. A TouchBatch can exceed its
-	// max_work by one such value.
+	// maxGrownRewriteWork bounds it in a TouchBatch with a max_work, because a hash may have gained fields since. The
+	// batch can exceed its max_work by one such value.
 	maxGrownRewriteWork = MaxPipelineWork
 )
 
@@ -105,21 +106,30 @@ func CheckTimestampUpdate(u *fsmpb.TimestampUpdate) *session.Error {
 }
 
 // UpdateTimestamps applies a valid update to an active session, and returns its work. It emits no notification and
-// aborts no watching transaction, because the save was acknowledged before any WATCH that is in effect.
-func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) keyspace.Work {
+// aborts no watching transaction, because the save was acknowledged before any WATCH that is in effect. If limited is
+// set and the value exceeds maxGrownRewriteWork, it changes nothing, and done is false.
+func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate, limited bool) (_ keyspace.Work, done bool) {
 	o := t.newView(t.ApplicationOf(s.Group))
-	o.maxWork = loadCost + sessionLoadCost + maxGrownRewriteWork
-	k := o.loadKey(t.keyOf(s))
-	if o.err != nil { // the value has grown too much since the save
-		return o.work
+	if limited {
+		o.maxWork = loadCost + sessionLoadCost + maxGrownRewriteWork
 	}
-	if k.Value == nil {
-		return o.work
+	k := o.loadKey(t.keyOf(s))
+	if limited && errors.Is(o.err, ErrTooMuchWork) {
+		return o.work, false
+	}
+	if o.err != nil || k.Value == nil {
+		return o.work, true
 	}
 	work := rewriteCost(k.Value)
+	o.rewriteTimestamps(s, k, u)
+	return work, true
+}
+
+// rewriteTimestamps applies u to the loaded key of s, unless a later write has superseded it.
+func (o *overlay) rewriteTimestamps(s Session, k *txKey, u *fsmpb.TimestampUpdate) {
 	text, ok := advanceTimestamps(stringOrField(k.Value, string(u.Field)), u)
 	if !ok {
-		return work
+		return
 	}
 	if hash, isHash := k.Value.(keyspace.Hash); isHash {
 		k.Value = hash.With(string(u.Field), text)
@@ -128,12 +138,11 @@ func (t *Table) UpdateTimestamps(s Session, u *fsmpb.TimestampUpdate) keyspace.W
 	}
 	o.encodeSession(k)
 	if o.err != nil || o.validateSession(k) != nil {
-		return work
+		return
 	}
-	t.sessions.Rewrite(s.Ref, Content{
-		Key: s.Key, Name: string(s.Name), Location: t.groups.Location(s.Group), Value: k.stored, Timer: s.Timer,
+	o.t.sessions.Rewrite(s.Ref, Content{
+		Key: s.Key, Name: string(s.Name), Location: o.t.groups.Location(s.Group), Value: k.stored, Timer: s.Timer,
 	})
-	return work
 }
 
 // stringOrField returns a string value or a field of a hash, and "" for other types and missing fields.

@@ -63,8 +63,17 @@ func (c *Core) flushTouchGroup(ctx context.Context, g *touchGroup) error {
 		if err != nil {
 			return err
 		}
-		if applied < len(batch) { // sessions have grown since their saves
+		switch {
+		case applied == 0:
+			if err := c.submitTouchOfLargeValue(ctx, batch[0]); err != nil {
+				return err
+			}
+			applied = 1
+			minWork = batching.MaxEntryWork // or each further such value would log a whole batch in vain
+		case applied < len(batch): // sessions have grown since their saves
 			minWork = work / time.Duration(applied)
+		default:
+			minWork /= 2
 		}
 		c.touches.remove(g, batch[:applied])
 		touches = touches[applied:]
@@ -72,8 +81,8 @@ func (c *Core) flushTouchGroup(ctx context.Context, g *touchGroup) error {
 	return nil
 }
 
-// submitTouches returns how many of the touches were applied, at least one. Like a transaction, they may take half
-// again their declared work.
+// submitTouches returns how many of the touches were applied: none if the value of the first has become very large.
+// Like a transaction, they may take half again their declared work.
 func (c *Core) submitTouches(ctx context.Context, touches []*fsmpb.Touch, work time.Duration) (applied int, _ error) {
 	batch := &fsmpb.TouchBatch{Touches: touches, MaxWork: uint64(keyspace.WorkOf(work + work/2))}
 	command := &fsmpb.Command{Kind: &fsmpb.Command_TouchBatch{TouchBatch: batch}}
@@ -85,6 +94,14 @@ func (c *Core) submitTouches(ctx context.Context, touches []*fsmpb.Touch, work t
 		return int(result.GetCount()), nil
 	}
 	return len(touches), nil
+}
+
+// submitTouchOfLargeValue declares the work of the largest transaction, which can have written the value.
+func (c *Core) submitTouchOfLargeValue(ctx context.Context, touch *fsmpb.Touch) error {
+	batch := &fsmpb.TouchBatch{Touches: []*fsmpb.Touch{touch}}
+	command := &fsmpb.Command{Kind: &fsmpb.Command_TouchBatch{TouchBatch: batch}}
+	_, _, err := c.Submit(batching.WithWork(ctx, fsm.MaxWork.Duration()), command)
+	return err
 }
 
 // nextTouchBatch returns the first touches that fit into one log entry, at least one. Each counts at least minWork.

@@ -298,3 +298,42 @@ func TestFlushTouches_SendsRestOfBatchThatExceedsItsWork(t *testing.T) {
 		}
 	})
 }
+
+// largeValueLog applies batches as if the first touches that it gets had very large values.
+type largeValueLog struct {
+	roomyLog
+	large                  int
+	entries, sent, applied int
+}
+
+func (l *largeValueLog) Submit(_ context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	batch := c.GetTouchBatch()
+	l.entries++
+	l.sent += len(batch.Touches)
+	if l.applied < l.large && batch.MaxWork != 0 {
+		return &fsmpb.Result{More: true}, 1, nil
+	}
+	l.applied += len(batch.Touches)
+	return &fsmpb.Result{}, 1, nil
+}
+
+func TestFlushTouches_GivesOnlyLargeValuesTheirOwnEntries(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const touches, large = 200, 20
+		l := &largeValueLog{large: large}
+		c := newCoreWithQueue(l, 1000)
+		for n := range touches {
+			c.QueueTouch(core.AsyncTouch{Touch: touchOfSession(n), Caller: applicationFlow("shop"), Work: 10 * time.Microsecond})
+		}
+		if err := c.FlushTouches(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if l.applied != touches || l.sent > 3*touches || c.PendingTouches() != 0 {
+			t.Errorf("of %d touches, sent %d, applied %d and kept %d", touches, l.sent, l.applied, c.PendingTouches())
+		}
+		if l.entries < 2*large || l.entries > 3*large {
+			t.Errorf("got %d entries, want two for each of %d large values, and a few more", l.entries, large)
+		}
+	})
+}
