@@ -31,7 +31,7 @@ func (s *state) isPrivilegedUser(user userSlot) bool {
 	}
 	isActiveAndPrivileged := func(slot sessionSlot) bool { return s.isActive(slot) && s.isPrivilegedSession(slot) }
 	for _, root := range s.users.links.At(user).roots {
-		if s.sessions.treap(ofUser).containsNative(root, allPolicies, isActiveAndPrivileged) {
+		if s.sessions.treap(ofUser).containsNative(root, isActiveAndPrivileged) {
 			return true
 		}
 	}

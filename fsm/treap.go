@@ -135,10 +135,9 @@ func (t sessionTreap) oldestNativeAfter(root sessionSlot, policies policyInterva
 	return found
 }
 
-// containsNative reports whether a session of the policies that belongs to no application satisfies f. It takes
-// O(log n) for each such session, however many others there are.
-func (t sessionTreap) containsNative(root sessionSlot, policies policyInterval, f func(sessionSlot) bool) bool {
-	root = t.narrow(root, policies)
+// containsNative reports whether a session that belongs to no application satisfies f. It takes O(log n) for each such
+// session, however many others there are.
+func (t sessionTreap) containsNative(root sessionSlot, f func(sessionSlot) bool) bool {
 	if t.oldestNative(root) == 0 {
 		return false
 	}
@@ -146,7 +145,7 @@ func (t sessionTreap) containsNative(root sessionSlot, policies policyInterval, 
 		return true
 	}
 	k := t.nodeCopy(root)
-	return t.containsNative(k.left, policies, f) || t.containsNative(k.right, policies, f)
+	return t.containsNative(k.left, f) || t.containsNative(k.right, f)
 }
 
 // updateAggregates recomputes the subtree aggregates of node n.

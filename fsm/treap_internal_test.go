@@ -147,8 +147,27 @@ func (g *treapFixture) check(step string) {
 			g.oldest(g.in),
 		)
 	}
-	g.checkNativeQueries(step, allPolicies)
-	g.checkNativeQueries(step, onlyPolicy(uint8(g.random.IntN(4))))
+	seq := g.random.Uint64N(g.seq + 1)
+	policies := []policyInterval{allPolicies, onlyPolicy(0), onlyPolicy(1), onlyPolicy(2)}[g.random.IntN(4)]
+	later := slices.DeleteFunc(all, func(slot sessionSlot) bool {
+		return g.rec(slot).belongsToApplication() || g.rec(slot).seq <= seq || !policies.contains(g.rec(slot).policy)
+	})
+	visited := map[sessionSlot]bool{}
+	g.treap.containsNative(g.root, func(slot sessionSlot) bool {
+		visited[slot] = true
+		return false
+	})
+	for _, slot := range g.in {
+		isNative := !g.rec(slot).belongsToApplication()
+		isFound := g.treap.containsNative(g.root, func(other sessionSlot) bool { return other == slot })
+		if visited[slot] != isNative || isFound != isNative {
+			g.t.Fatalf("%s: containsNative has visited %d: %v, and found it: %v; want %v", step, slot, visited[slot], isFound,
+				isNative)
+		}
+	}
+	if got, want := g.treap.oldestNativeAfter(g.root, policies, seq), g.oldest(later); got != want {
+		g.t.Fatalf("%s: the oldest native session after %d is %d, want %d", step, seq, got, want)
+	}
 	for of := range newPolicyRangeKey(4, false) {
 		want, order := g.under(of)
 		if got := g.treap.rangeSummary(g.root, of); got != want {
@@ -163,31 +182,6 @@ func (g *treapFixture) check(step string) {
 		if whole != (limit >= len(order)) || !slices.Equal(seen, order[:min(limit+1, len(order))]) {
 			g.t.Fatalf("%s: of indexKey %d visited %v of %v, returned %v", step, of, seen, order, whole)
 		}
-	}
-}
-
-func (g *treapFixture) checkNativeQueries(step string, policies policyInterval) {
-	visited := map[sessionSlot]bool{}
-	g.treap.containsNative(g.root, policies, func(slot sessionSlot) bool {
-		visited[slot] = true
-		return false
-	})
-	seq := g.random.Uint64N(g.seq + 1)
-	var later []sessionSlot
-	for _, slot := range g.in {
-		r := g.rec(slot)
-		want := !r.belongsToApplication() && policies.contains(r.policy)
-		isFound := g.treap.containsNative(g.root, policies, func(other sessionSlot) bool { return other == slot })
-		if visited[slot] != want || isFound != want {
-			g.t.Fatalf("%s: containsNative has visited %d: %v, and found it: %v; want %v", step, slot, visited[slot], isFound,
-				want)
-		}
-		if want && r.seq > seq {
-			later = append(later, slot)
-		}
-	}
-	if got, want := g.treap.oldestNativeAfter(g.root, policies, seq), g.oldest(later); got != want {
-		g.t.Fatalf("%s: the oldest native session of %v after %d is %d, want %d", step, policies, seq, got, want)
 	}
 }
 

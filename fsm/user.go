@@ -41,6 +41,7 @@ type userRec struct {
 	details       mem.Ref // an encodedUserInfo or a pin, as flags say; otherwise the settings of an application's account
 	roles         uint8
 	flags         uint8
+	basePolicy    uint8 // see addPolicyCharge; it fits the padding here, but is not encoded and differs between replicas
 }
 
 func (u *userRec) hasAccount() bool { return u.flags&userHasAccount != 0 }
@@ -70,6 +71,8 @@ type userTable struct {
 	serial         uint64
 
 	applicationBytes int64 // see adjustApplicationBytes
+
+	policyCharges mem.Map[userAndPolicy, uint32] // in KiB; see addPolicyCharge
 
 	pinned userSlot // the user logging in, kept even if its last session is removed
 

@@ -45,20 +45,27 @@ func (s *state) adjustCharges(r *sessionRec, delta int64) {
 	s.sessions.adjustServiceCharge(r, delta)
 	s.adjustServiceNameCharge(r, delta)
 	s.sessions.adjustRenewalReserve(r, delta)
-	s.users.addCharge(r.user, r.isPermanent(), delta*s.chargeKiB(r))
+	s.users.addCharge(r, delta*s.chargeKiB(r))
 }
 
-func (us *userTable) addCharge(slot userSlot, permanent bool, kib int64) {
-	us.adjustApplicationBytes(slot, -1)
-	charged := &us.links.At(slot).chargedKiB[permanenceIndex(permanent)]
+func (us *userTable) addCharge(r *sessionRec, kib int64) {
+	if !r.isPermanent() {
+		us.addPolicyCharge(userAndPolicy{r.user, r.policy}, kib)
+	}
+	us.adjustApplicationBytes(r.user, -1)
+	charged := &us.links.At(r.user).chargedKiB[permanenceIndex(r.isPermanent())]
 	*charged = uint32(int64(*charged) + kib)
-	us.adjustApplicationBytes(slot, 1)
+	us.adjustApplicationBytes(r.user, 1)
+}
+
+func (us *userTable) chargedKiB(user userSlot, permanent bool) int64 {
+	return int64(us.links.At(user).chargedKiB[permanenceIndex(permanent)])
 }
 
 // userExcessKiB returns by how much a user would exceed a quota after growing by growthKiB. It is not positive if the
 // growth fits.
 func (s *state) userExcessKiB(user userSlot, permanent bool, growthKiB int64) int64 {
-	usedKiB := growthKiB + int64(s.users.links.At(user).chargedKiB[permanenceIndex(permanent)])
+	usedKiB := growthKiB + s.users.chargedKiB(user, permanent)
 	if usedKiB <= contract.MinUserBytes>>10 { // spares nearly all logins the loop over the policies
 		return 0
 	}

@@ -1,15 +1,9 @@
 package fsm
 
-import (
-	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/session"
-)
+import "github.com/hydrastore/hydrastore/session"
 
 // At its quota, a user loses the oldest sessions of the policy under which it holds the most. A service is confined to
 // its policies, and could otherwise end the user's other sessions by logging that user in (docs/adr/0135).
-
-// maxComparedKiB bounds the sessions that policyChargeKiB adds up. Policies that hold more count as equally large.
-const maxComparedKiB = contract.MinUserBytes >> 10
 
 // userGrowth is what a command adds to the sessions of one user.
 type userGrowth struct {
@@ -49,7 +43,7 @@ func (s *state) findQuotaVictims(g userGrowth, wantedKiB int64) (victims []uint6
 	}
 	policies := allPolicies
 	if !g.permanent {
-		policies = onlyPolicy(s.largestPolicy(g))
+		policies = onlyPolicy(s.users.largestPolicy(g))
 	}
 	skipped := 0
 	slot := *s.users.links.At(g.user).ringHead(g.permanent)
@@ -63,31 +57,6 @@ func (s *state) findQuotaVictims(g userGrowth, wantedKiB int64) (victims []uint6
 		}
 	}
 	return victims, freedKiB
-}
-
-// largestPolicy returns the policy under which the user would hold the most after g. A tie goes to g's own.
-func (s *state) largestPolicy(g userGrowth) uint8 {
-	largest, largestKiB := g.policy, s.policyChargeKiB(g.user, g.policy)+g.kib
-	for i, p := range s.policies.all() {
-		if p == nil || largestKiB >= maxComparedKiB {
-			continue
-		}
-		if kib := s.policyChargeKiB(g.user, uint8(i)); kib > largestKiB {
-			largest, largestKiB = uint8(i), kib
-		}
-	}
-	return largest
-}
-
-// policyChargeKiB returns the charge of a user's unrevoked, non-permanent sessions under a policy, or maxComparedKiB if
-// that is less.
-func (s *state) policyChargeKiB(user userSlot, policy uint8) (kib int64) {
-	root := *s.users.links.At(user).treapRoot(false)
-	s.sessions.treap(ofUser).containsNative(root, onlyPolicy(policy), func(slot sessionSlot) bool {
-		kib += s.chargeKiB(s.sessions.at(slot))
-		return kib >= maxComparedKiB
-	})
-	return min(kib, maxComparedKiB) // the sum at the stop depends on the treap's shape
 }
 
 func (s *state) isEvictableFor(slot sessionSlot, g userGrowth, policies policyInterval) bool {

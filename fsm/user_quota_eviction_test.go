@@ -1,6 +1,8 @@
 package fsm_test
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -39,27 +41,55 @@ func TestUserQuota_ServiceEvictsNoSessionsOfSmallerPolicies(t *testing.T) {
 	}
 }
 
-func TestUserQuota_IsSharedByBusyPolicies(t *testing.T) {
+func TestUserQuota_IsSharedEquallyByBusyPolicies(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ quotaKiB, wantOfLater int }{
-		"equally":               {quotaKiB: 300, wantOfLater: 150},
-		"up to 256 KiB at most": {quotaKiB: 1000, wantOfLater: 255},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newServices(t)
-			s.must(putLimits(&fsmpb.PutLimits{MaxUserBytes: ptr(int64(c.quotaKiB) << 10), Caller: system()}))
-			for range c.quotaKiB {
-				s.logInAnn(modestKey)
+	const quotaKiB, half = 1000, 500
+	s := newServices(t)
+	s.must(putLimits(&fsmpb.PutLimits{MaxUserBytes: ptr(int64(quotaKiB << 10)), Caller: system()}))
+	for range quotaKiB {
+		s.logInAnn(modestKey)
+	}
+	lastOfModest := s.last
+	for range quotaKiB {
+		s.logInAnn(greedyKey)
+	}
+	wantActive(s.log, lastOfModest-half, lastOfModest, half)
+	wantActive(s.log, s.last-half, s.last, half)
+}
+
+// A restored replica derives the charges anew, often with another base policy.
+func TestUserQuota_EvictsSameSessionsAfterRestore(t *testing.T) {
+	t.Parallel()
+	run := func(restores bool) (active []bool) {
+		s, random := newServices(t), rand.New(rand.NewPCG(1, 2))
+		first := s.last + 1
+		for step := range 1500 {
+			recent := s.last - random.IntN(30)
+			switch kind := random.IntN(5); kind {
+			case greedyKey, modestKey:
+				s.logInAnn(kind)
+			case 0:
+				s.must(s.passwordLogin(s.nextKey(), "ann"))
+			case 3:
+				s.do(fillAttributes(recent))
+			default:
+				s.do(revokeKey(recent))
 			}
-			lastOfEarlier := s.last
-			s.reinstall()
-			for range c.quotaKiB {
-				s.logInAnn(greedyKey)
+			if step%50 != 0 {
+				continue
 			}
-			wantOfEarlier := c.quotaKiB - c.wantOfLater
-			wantActive(s.log, lastOfEarlier-wantOfEarlier, lastOfEarlier, wantOfEarlier)
-			wantActive(s.log, s.last-c.wantOfLater, s.last, c.wantOfLater)
-		})
+			for key := first; key <= s.last; key++ {
+				_, ok := s.m.SessionByKey(keyOf(key))
+				active = append(active, ok)
+			}
+			if restores {
+				s.reinstall()
+			}
+		}
+		wantActive(s.log, first, first+100, 0)
+		return active
+	}
+	if !slices.Equal(run(false), run(true)) {
+		t.Error("a restored replica has evicted other sessions")
 	}
 }

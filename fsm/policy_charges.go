@@ -1,0 +1,48 @@
+package fsm
+
+// The charge of a user's non-permanent sessions is also known for each policy. Most users have sessions under only one,
+// so userTable.policyCharges omits the user's base policy, which holds the rest of the total.
+
+type userAndPolicy struct {
+	user   userSlot
+	policy uint8
+}
+
+// addPolicyCharge precedes each change of the user's total.
+func (us *userTable) addPolicyCharge(key userAndPolicy, kib int64) {
+	switch {
+	case kib == 0 || key.policy == us.at(key.user).basePolicy:
+		return
+	case us.chargedKiB(key.user, false) == 0:
+		us.mutable(key.user).basePolicy = key.policy
+		return
+	}
+	if sum := int64(us.policyCharges.Get(key)) + kib; sum > 0 {
+		us.policyCharges.Put(key, uint32(sum))
+	} else {
+		us.policyCharges.Delete(key)
+	}
+}
+
+// policyChargeKiB includes ended sessions that await removal.
+func (us *userTable) policyChargeKiB(user userSlot, policy uint8) int64 {
+	if policy != us.at(user).basePolicy {
+		return int64(us.policyCharges.Get(userAndPolicy{user, policy}))
+	}
+	kib := us.chargedKiB(user, false)
+	for other := range us.policies.all() {
+		kib -= int64(us.policyCharges.Get(userAndPolicy{user, uint8(other)}))
+	}
+	return kib
+}
+
+// largestPolicy returns the policy under which the user would hold the most after g. A tie goes to g's own.
+func (us *userTable) largestPolicy(g userGrowth) uint8 {
+	largest, largestKiB := g.policy, us.policyChargeKiB(g.user, g.policy)+g.kib
+	for i := range us.policies.all() {
+		if kib := us.policyChargeKiB(g.user, uint8(i)); kib > largestKiB {
+			largest, largestKiB = uint8(i), kib
+		}
+	}
+	return largest
+}
