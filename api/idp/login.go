@@ -187,7 +187,8 @@ var configurationErrors = []string{
 
 // Finish handles r, the provider's redirect to the callback. It returns the argument for the service's Login, and
 // Attempt.ReturnTo, which may also accompany an error. Errors: FieldExpired, FieldDenied, FieldPermanent,
-// FieldUnavailable.
+// FieldUnavailable, session.CodeThrottled. Once it has sent the code, it returns only after the provider's response or
+// Config.Timeout, even if ctx is done.
 func (c *Client) Finish(
 	ctx context.Context, r *protocol.Request, callbackPath string,
 ) (login session.Login, returnTo string, err error) {
@@ -205,20 +206,36 @@ func (c *Client) Finish(
 	case code != "":
 		return login, a.returnTo, c.reportUnavailable(fmt.Errorf("the provider returned the error %.32q", code))
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
-	defer cancel()
-	release, err := c.provider.redemptions.acquire(ctx, r.Call.Address)
+	login, err = c.redeemInTurn(ctx, a, query.Get("code"), r.Call.Address)
+	return login, a.returnTo, err
+}
+
+// redeemInTurn is loginForCode within the limits on the provider's requests.
+func (c *Client) redeemInTurn(ctx context.Context, a openAttempt, code string, from netip.Addr) (session.Login, error) {
+	p := c.provider
+	deadline := time.Now().Add(p.config.Timeout)
+	waiting, endWait := context.WithDeadline(ctx, deadline)
+	defer endWait()
+	release, err := p.redemptions.acquire(waiting, from)
 	if err != nil {
-		return login, a.returnTo, c.reportUnavailable(err)
+		return session.Login{}, c.reportUnavailable(err)
 	}
 	defer release()
-	ctx = contract.WithoutTurns(ctx)
-	if login, err = c.loginForCode(ctx, a, query.Get("code"), r.Call.Address); err != nil {
-		c.provider.redemptions.countFailure(r.Call.Address)
-		return login, a.returnTo, err
+	source := p.redemptions.sourceOf(from)
+	if err := p.throttle.take(source, p.config.Now()); err != nil {
+		return session.Login{}, err
 	}
-	c.provider.redemptions.countLogin(r.Call.Address, login.Identity.Subject)
-	return login, a.returnTo, nil
+	// The provider keeps working if the browser leaves, so that must not free the slot.
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(contract.WithoutTurns(ctx)), deadline)
+	defer cancel()
+	login, err := c.loginForCode(ctx, a, code, from)
+	if err != nil {
+		p.redemptions.countFailure(from)
+		return login, err
+	}
+	p.throttle.refund(source)
+	p.redemptions.countLogin(from, login.Identity.Subject)
+	return login, nil
 }
 
 // loginForCode redeems an authorization code. It returns the errors of Finish.

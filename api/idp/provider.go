@@ -43,6 +43,7 @@ type provider struct {
 	transport   boundedTransport
 	uncached    *http.Client // for requests that carry credentials. Their contexts need a deadline
 	redemptions *redemptionQueue
+	throttle    *redemptionThrottle
 	revocations *fairqueue.Semaphore // by user
 	warnings    loglimit.Limiter
 
@@ -91,7 +92,8 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	cached := &http.Client{Transport: documents}
 	return &provider{
 		issuer: issuer, config: c, documents: documents, cached: cached, transport: transport,
-		redemptions: newRedemptionQueue(), revocations: fairqueue.NewSemaphore(maxRevocations, "revocations of tokens"),
+		redemptions: newRedemptionQueue(), throttle: newRedemptionThrottle(),
+		revocations: fairqueue.NewSemaphore(maxRevocations, "revocations of tokens"),
 		uncached: &http.Client{
 			Transport:     transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -27,7 +27,7 @@ const maxKnownNetworks = 1 << 14
 //  3. Unknown networks form one flow for each tier of their subnets' recent failures or pending requests, whichever is
 //     higher. A burst has not failed yet when it arrives, and that of a user never does.
 //
-// It is safe for concurrent use.
+// Within a flow, the sources (see sourceOf) take turns. It is safe for concurrent use.
 type redemptionQueue struct {
 	slots *fairqueue.Semaphore
 
@@ -47,7 +47,8 @@ func newRedemptionQueue() *redemptionQueue {
 
 // acquire waits for a slot, with the errors of fairqueue.Semaphore.Acquire. The caller must call release once.
 func (q *redemptionQueue) acquire(ctx context.Context, client netip.Addr) (release func(), err error) {
-	releaseSlot, err := q.slots.Acquire(ctx, q.beginRequest(client))
+	flow := q.beginRequest(client)
+	releaseSlot, err := q.slots.AcquireAsMember(ctx, flow, q.sourceOf(client))
 	if err != nil {
 		q.endRequest(client)
 		return nil, err
@@ -56,6 +57,16 @@ func (q *redemptionQueue) acquire(ctx context.Context, client netip.Addr) (relea
 		releaseSlot()
 		q.endRequest(client)
 	}, nil
+}
+
+// sourceOf names the network of a client if that is known, and otherwise its subnet.
+func (q *redemptionQueue) sourceOf(client netip.Addr) string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if network := clientnet.Network(client); q.lastSubjects.Contains(network) {
+		return "network " + network.String()
+	}
+	return "subnet " + clientnet.Subnet(client).String()
 }
 
 // beginRequest counts a pending request and returns its flow.
