@@ -36,8 +36,8 @@ func (s ldapServer) address() string { return net.JoinHostPort(s.host, s.port) }
 // server to try, and for how long. Reuse is safe because every login starts with a bind: a successful bind replaces the
 // connection's identity and a failed one makes it anonymous (RFC 4511 4.2.1).
 type directoryConn struct {
-	raw  net.Conn   // closing it interrupts every wait
-	ldap *ldap.Conn // nil = not connected
+	raw  *limitedConn // closing it interrupts every wait
+	ldap *ldap.Conn   // nil = not connected
 }
 
 func (c *directoryConn) close() {
@@ -143,8 +143,13 @@ var errNoResponse = errors.New("the directory is not responding")
 func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error {
 	raw := c.raw
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
+	raw.resetLimit()
 	err := f(c.ldap)
 	inTime := stop()
+	if raw.hasExceededLimit() { // another server would send the same
+		c.close()
+		return errLookupTooLarge
+	}
 	broken := err != nil && (!inTime || c.ldap.IsClosing() || isUnavailable(err))
 	noResponse := broken && !errors.Is(err, ErrRejected)
 	if !inTime || noResponse || c.ldap.IsClosing() {
@@ -182,7 +187,7 @@ func (p *connPool) connectToServer(ctx context.Context, s ldapServer) (*director
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	c, err := p.setUpTLS(ctx, s, raw)
+	c, err := p.setUpTLS(ctx, s, &limitedConn{Conn: raw})
 	if stopped := stop(); err == nil && !stopped {
 		err = context.Cause(ctx)
 	}
@@ -196,7 +201,7 @@ func (p *connPool) connectToServer(ctx context.Context, s ldapServer) (*director
 	return c, nil
 }
 
-func (p *connPool) setUpTLS(ctx context.Context, s ldapServer, raw net.Conn) (*directoryConn, error) {
+func (p *connPool) setUpTLS(ctx context.Context, s ldapServer, raw *limitedConn) (*directoryConn, error) {
 	config := p.tls.Clone()
 	config.ServerName = s.host
 	if s.tls {

@@ -355,6 +355,36 @@ func TestDirectory_NestedGroups(t *testing.T) {
 	}
 }
 
+func TestDirectory_LimitsResponsesAboutEachUser(t *testing.T) {
+	t.Parallel()
+	var searches atomic.Int32
+	server := fakeDirectory(t, func(operation byte, request string) [][]byte {
+		if operation == bindRequest {
+			return [][]byte{ldapResult(bindResponse, ldap.LDAPResultSuccess)}
+		}
+		attributes := map[string]string{"sAMAccountName": "Ada", "info": strings.Repeat("x", 60_000)}
+		found := [][]byte{entry("cn=ada,"+slapdtest.BaseDN, attributes)}
+		if strings.Contains(request, "large") {
+			searches.Add(1)
+			found = slices.Repeat(found, 10)
+		}
+		return append(found, ldapResult(searchDone, ldap.LDAPResultSuccess))
+	})
+	c := auth.DefaultDirectoryConfig(auth.Microsoft)
+	c.Servers, c.Insecure, c.BaseDN, c.Domain = []string{server, server}, true, slapdtest.BaseDN, "CORP"
+	c.MaxConnections, c.Timeout = 1, time.Minute
+	d := newDirectory(t, c)
+	_, err := d.Authenticate(t.Context(), `corp\large`, "right")
+	if outcome(err) != "unknown" || !strings.Contains(err.Error(), "512 KiB") || searches.Load() != 1 {
+		t.Errorf("got %v after %d searches, want the limit after one", err, searches.Load())
+	}
+	for range 10 { // together, they exceed the limit
+		if _, err := d.Authenticate(t.Context(), `corp\ada`, "right"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // fakeDomain serves a domain with one user in a nested group, and reports bound as the authorization identity.
 func fakeDomain(t *testing.T, bound string) string {
 	t.Helper()

@@ -1,0 +1,36 @@
+package auth
+
+import (
+	"fmt"
+	"net"
+	"sync/atomic"
+)
+
+// maxLookupBytes limits a directory's responses about one user, who may be allowed to edit its own entry. It suffices
+// for maxGroups direct and as many nested groups with names of 200 bytes. Decoded, short values take about fifty times
+// their size.
+const maxLookupBytes = 512 << 10
+
+var errLookupTooLarge = fmt.Errorf("the user's entry and groups exceed %d KiB; remove values of the e-mail attribute, "+
+	"or groups", maxLookupBytes>>10)
+
+// limitedConn fails its reads after maxLookupBytes. It is safe for concurrent use.
+type limitedConn struct {
+	net.Conn
+	received atomic.Int64
+}
+
+// Read implements net.Conn.
+func (c *limitedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.received.Add(int64(n))
+	if c.hasExceededLimit() {
+		return 0, errLookupTooLarge
+	}
+	return n, err
+}
+
+func (c *limitedConn) hasExceededLimit() bool { return c.received.Load() > maxLookupBytes }
+
+// resetLimit precedes each lookup.
+func (c *limitedConn) resetLimit() { c.received.Store(0) }
