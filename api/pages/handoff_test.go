@@ -216,6 +216,30 @@ func TestHandoff_CodeIsBoundAndSingleUse(t *testing.T) {
 	victim.send(redeem.String(), nil).want(t, http.StatusForbidden, rejected)
 }
 
+func TestHandoff_EmbeddedOnesLeaveKeyRateToNavigations(t *testing.T) {
+	b := newSingleSignOnFixture(t).multiHostBrowser()
+	b.logInAt(wiki, "ada", "")
+	handoff := loginHost + "/.hydrastore/handoff?site=wiki.example.com&challenge=" + contract.SiteChallenge("v")
+	statusAs := func(destination string) int {
+		r := httptest.NewRequest(http.MethodGet, handoff, nil)
+		r.Header.Set("Sec-Fetch-Dest", destination)
+		for _, c := range b.jar.Cookies(r.URL) {
+			r.AddCookie(c)
+		}
+		w := httptest.NewRecorder()
+		b.handler.ServeHTTP(w, r)
+		return w.Code
+	}
+	for range 1000 {
+		statusAs("image")
+	}
+	for destination, want := range map[string]int{"iframe": http.StatusTooManyRequests, "document": http.StatusSeeOther} {
+		if got := statusAs(destination); got != want {
+			t.Errorf("as %s: got %d, want %d", destination, got, want)
+		}
+	}
+}
+
 func TestHandoff_CodeExpires(t *testing.T) {
 	b := newSingleSignOnFixture(t).multiHostBrowser()
 	b.logInAt(wiki, "ada", redeemPath)

@@ -23,6 +23,7 @@ func SiteChallenge(verifier string) string {
 type SiteHandoff struct {
 	Site      string // see SiteAudience
 	Challenge string // see SiteChallenge
+	Embedded  bool   // a page has caused it, with a frame, image or script; it then counts as a request of a site
 }
 
 // CodeHash returns the hash under which a hand-off code is stored. Another site or browser yields another hash. No

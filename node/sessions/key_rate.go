@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/session"
@@ -41,7 +42,20 @@ func (l *keyRateLimiter) take(t *access.Target) error {
 
 // takeForSession counts a new key that a session requests, or returns CodeThrottled.
 func (l *keyRateLimiter) takeForSession(r *fsm.SessionRecord) error {
-	if l.allow(access.ShareOf(r)) {
+	return l.takeFromShare(r, access.ShareOf(r))
+}
+
+// takeForHandoff is takeForSession for a hand-off. A page can embed any number of them, and must not thereby keep its
+// visitor from opening other sites.
+func (l *keyRateLimiter) takeForHandoff(r *fsm.SessionRecord, h contract.SiteHandoff) error {
+	if h.Embedded && !r.Confined {
+		return l.takeFromShare(r, access.ShareOfSites(r.User))
+	}
+	return l.takeForSession(r)
+}
+
+func (l *keyRateLimiter) takeFromShare(r *fsm.SessionRecord, share string) error {
+	if l.allow(share) {
 		return nil
 	}
 	l.log.Log(l.logger, slog.LevelWarn, "throttled", "throttled a user who requests new keys too often",

@@ -33,7 +33,7 @@ func (s *DelegationService) IssueSiteCode(
 	if err := checkAuthAge(c, t, s.fsm); err != nil {
 		return "", err
 	}
-	if err := s.keyRate.take(t); err != nil {
+	if err := s.keyRate.takeForHandoff(t.Session(), h); err != nil {
 		return "", err
 	}
 	id, err := contract.NewID(s.random)

@@ -13,9 +13,12 @@ func ShareOf(r *fsm.SessionRecord) string {
 	case r.Confined:
 		return r.User + "\x00policy " + r.Policy // no name contains a control character
 	case isSiteKey || r.IsSiteSession():
-		return r.User + "\x00sites"
+		return ShareOfSites(r.User)
 	case !r.Parent.IsZero():
 		return r.User + "\x00delegated"
 	}
 	return r.User
 }
+
+// ShareOfSites is ShareOf for the sites of a user.
+func ShareOfSites(user string) string { return user + "\x00sites" }
