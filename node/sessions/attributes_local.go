@@ -19,7 +19,7 @@ type localAttributes struct {
 	count     atomic.Int64 // number of sessions; lets drop skip the lock when there are none
 	mu        sync.Mutex
 	used      int
-	byUser    map[string]int     // parts of used
+	byOwner   map[localOwner]int // parts of used
 	byGroup   map[localGroup]int // parts of used
 	bySession map[session.ID]localEntry
 }
@@ -107,7 +107,7 @@ func (l *localAttributes) checkRoomLocked(owner localOwner, growth int) error {
 			l.maxBytes,
 		)
 	}
-	if share := l.userShare(); owner.user != "" && l.byUser[owner.user]+growth > share {
+	if share := l.userShare(); owner.user != "" && l.byOwner[owner]+growth > share {
 		return errLocalShareUsedUp("this user", share)
 	}
 	held := l.byGroup[owner.group]
@@ -123,7 +123,8 @@ func errLocalShareUsedUp(holder string, shareBytes int) error {
 			"Memory is freed as sessions end", shareBytes, holder)
 }
 
-// userShare returns how many bytes the sessions of a user may hold: a 32nd of the limit.
+// userShare returns how many bytes the sessions of a user may hold in each localGroup: a 32nd of the limit. With one
+// share for all groups, a service could make the user's logins under other policies fail.
 func (l *localAttributes) userShare() int { return max(l.fullSessionBytes(), l.maxBytes/32) }
 
 // groupShare returns how many bytes a localGroup may hold: three quarters of what the others leave.
@@ -145,9 +146,9 @@ func (l *localAttributes) removeLocked(id session.ID) {
 // chargeLocked adds bytes, which may be negative, to the memory in use and to the owner's parts of it.
 func (l *localAttributes) chargeLocked(owner localOwner, bytes int) {
 	l.used += bytes
-	l.byUser[owner.user] += bytes
-	if l.byUser[owner.user] == 0 {
-		delete(l.byUser, owner.user)
+	l.byOwner[owner] += bytes
+	if l.byOwner[owner] == 0 {
+		delete(l.byOwner, owner)
 	}
 	l.byGroup[owner.group] += bytes
 	if l.byGroup[owner.group] == 0 {
@@ -202,7 +203,7 @@ const localOverheadBytes = 128
 func newLocalAttributes(limit, maxSessionBytes int) *localAttributes {
 	return &localAttributes{
 		maxBytes: limit, maxSessionBytes: maxSessionBytes,
-		byUser: map[string]int{}, byGroup: map[localGroup]int{}, bySession: map[session.ID]localEntry{},
+		byOwner: map[localOwner]int{}, byGroup: map[localGroup]int{}, bySession: map[session.ID]localEntry{},
 	}
 }
 

@@ -34,3 +34,21 @@ func TestLocalAttributes_UserGetsOnlyItsShare(t *testing.T) {
 		t.Errorf("after one of its sessions ended, the user stored %d more bytes, want %d", got, sessionBytes)
 	}
 }
+
+func TestLocalAttributes_ServiceLeavesOtherSharesOfItsUser(t *testing.T) {
+	t.Parallel()
+	l := newLocalAttributes(32<<20, 16<<10)
+	patch := session.AttributePatch{"a": []byte(strings.Repeat("1", 8<<10))}
+	var err error
+	for n := 0; n < 200 && err == nil; n++ {
+		err = l.patch(session.ID{byte(n)}, newLocalOwner("ada", "desk", true), patch)
+	}
+	if session.CodeOf(err) != session.CodeOverloaded {
+		t.Fatalf("got %v, want the service to fill its share for the user", err)
+	}
+	for n, owner := range []localOwner{newLocalOwner("ada", "shop", true), newLocalOwner("ada", "desk", false)} {
+		if err := l.patch(session.ID{byte(n), 1}, owner, patch); err != nil {
+			t.Errorf("%+v: %v", owner, err)
+		}
+	}
+}
