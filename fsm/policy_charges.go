@@ -1,5 +1,10 @@
 package fsm
 
+import (
+	"cmp"
+	"slices"
+)
+
 // The charge of a user's non-permanent sessions is also known for each policy. Most users have sessions under only one,
 // so userTable.policyCharges omits the user's base policy, which holds the rest of the total.
 
@@ -36,13 +41,21 @@ func (us *userTable) policyChargeKiB(user userSlot, policy uint8) int64 {
 	return kib
 }
 
-// largestPolicy returns the policy under which the user would hold the most after g. A tie goes to g's own.
-func (us *userTable) largestPolicy(g userGrowth) uint8 {
-	largest, largestKiB := g.policy, us.policyChargeKiB(g.user, g.policy)+g.kib
+type policyCharge struct {
+	policy uint8
+	kib    int64
+}
+
+// largestPolicies returns what the user would hold under each of its policies after g, in descending order. In a tie,
+// g's own comes first.
+func (us *userTable) largestPolicies(g userGrowth) []policyCharge {
+	charges := []policyCharge{{g.policy, us.policyChargeKiB(g.user, g.policy) + g.kib}}
 	for i := range us.policies.all() {
-		if kib := us.policyChargeKiB(g.user, uint8(i)); kib > largestKiB {
-			largest, largestKiB = uint8(i), kib
+		policy := uint8(i)
+		if kib := us.policyChargeKiB(g.user, policy); kib > 0 && policy != g.policy {
+			charges = append(charges, policyCharge{policy, kib})
 		}
 	}
-	return largest
+	slices.SortStableFunc(charges, func(a, b policyCharge) int { return cmp.Compare(b.kib, a.kib) })
+	return charges
 }

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/hydrastore/hydrastore/session"
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/session"
+)
 
 // At its quota, a user loses the oldest sessions of the policy under which it holds the most. A service is confined to
 // its policies, and could otherwise end the user's other sessions by logging that user in (docs/adr/0135).
@@ -41,22 +45,36 @@ func (s *state) findQuotaVictims(g userGrowth, wantedKiB int64) (victims []uint6
 	if wantedKiB <= 0 {
 		return nil, 0
 	}
-	policies := allPolicies
-	if !g.permanent {
-		policies = onlyPolicy(s.users.largestPolicy(g))
-	}
-	skipped := 0
-	slot := *s.users.links.At(g.user).ringHead(g.permanent)
-	for ; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; slot = s.nextOfUser(slot, policies) {
-		if s.isEvictableFor(slot, g, policies) {
+	oldest, skipped := *s.users.links.At(g.user).ringHead(g.permanent), 0
+	for _, policies := range s.policiesToEvictFrom(g) {
+		earlier := victims // each pass finds the ended sessions again
+		slot := oldest
+		for ; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; slot = s.nextOfUser(slot, policies) {
 			r := s.sessions.at(slot)
-			victims = append(victims, r.seq)
-			freedKiB += s.chargeKiB(r)
-		} else {
-			skipped++
+			if s.isEvictableFor(slot, g, policies) && !slices.Contains(earlier, r.seq) {
+				victims = append(victims, r.seq)
+				freedKiB += s.chargeKiB(r)
+			} else {
+				skipped++
+			}
 		}
 	}
 	return victims, freedKiB
+}
+
+// policiesToEvictFrom returns the order in which policies give way. A login must not fail, so it continues with the
+// smaller ones. A session that asks to grow does not, or it could displace all others.
+func (s *state) policiesToEvictFrom(g userGrowth) (order []policyInterval) {
+	if g.permanent {
+		return []policyInterval{allPolicies}
+	}
+	for _, c := range s.users.largestPolicies(g) {
+		order = append(order, onlyPolicy(c.policy))
+	}
+	if asksToGrow := g.keep != 0 && g.kib > 0; asksToGrow {
+		return order[:1]
+	}
+	return order
 }
 
 func (s *state) isEvictableFor(slot sessionSlot, g userGrowth, policies policyInterval) bool {

@@ -1,11 +1,14 @@
 package fsm_test
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // logInAnn has a service log in the user ann, and returns the session's key.
@@ -55,6 +58,29 @@ func TestUserQuota_IsSharedEquallyByBusyPolicies(t *testing.T) {
 	}
 	wantActive(s.log, lastOfModest-half, lastOfModest, half)
 	wantActive(s.log, s.last-half, s.last, half)
+}
+
+func TestUserQuota_OnlyLoginEvictsFromSmallerPolicies(t *testing.T) {
+	t.Parallel()
+	const policies = 32
+	l := newLog(t, fsm.Options{})
+	l.must(reportMemory(smallNodeBytes, ""))
+	for n := range policies {
+		l.must(putPolicy(timers(fmt.Sprint("p", n), 60_000, 0, 0)))
+	}
+	for n := 1; n <= smallQuota; n++ {
+		login := trustedLogin(n, "ann")
+		login.Policy = fmt.Sprint("p", n%policies)
+		l.must(create(login))
+	}
+	l.wantField(fillAttributes(1), session.CodeSessionLimit, "max_user_bytes")
+
+	large := trustedLogin(1000, "ann")
+	for _, change := range fillAttributes(1000).GetPatchAttributes().Changes {
+		large.Attributes = append(large.Attributes, &fsmpb.Attribute{Name: change.Name, Value: change.Value})
+	}
+	l.must(create(large))
+	wantActive(l, 1, smallQuota, smallQuota-16)
 }
 
 // A restored replica derives the charges anew, often with another base policy.
