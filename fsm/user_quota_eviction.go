@@ -18,6 +18,17 @@ type userGrowth struct {
 	keep      sessionSlot // the session that grows or delegates, which is not evicted, nor is its parent; 0 = none
 }
 
+// maxSkippedPermanent bounds the search at a full quota for permanent sessions, which each rejected command repeats
+// without a charge. It only has to find revoked sessions, and those come first.
+const maxSkippedPermanent = 16
+
+func (g userGrowth) maxSkipped() int {
+	if g.permanent {
+		return maxSkippedPermanent
+	}
+	return maxSkippedSessions
+}
+
 // attributeGrowth returns the growth of a session whose attributes are replaced by blob.
 func (s *state) attributeGrowth(slot sessionSlot, blob []byte) userGrowth {
 	r := s.sessions.at(slot)
@@ -49,7 +60,7 @@ func (s *state) findQuotaVictims(g userGrowth, wantedKiB int64) (victims []uint6
 	for _, policies := range s.policiesToEvictFrom(g) {
 		earlier := victims // each pass finds the ended sessions again
 		slot := oldest
-		for ; slot != 0 && freedKiB < wantedKiB && skipped < maxSkippedSessions; slot = s.nextOfUser(slot, policies) {
+		for ; slot != 0 && freedKiB < wantedKiB && skipped < g.maxSkipped(); slot = s.nextOfUser(slot, policies) {
 			r := s.sessions.at(slot)
 			if s.isEvictableFor(slot, g, policies) && !slices.Contains(earlier, r.seq) {
 				victims = append(victims, r.seq)

@@ -153,22 +153,45 @@ func TestUserQuota_SparesParentOfGrowingSession(t *testing.T) {
 	wantActive(l, 2, 40, smallQuota/16-1)
 }
 
-func TestUserQuota_RejectsPermanentSessionsButNoLogin(t *testing.T) {
-	t.Parallel()
+func permanentLoginOfAnn(n int) *fsmpb.Command {
+	c := trustedLogin(n, "ann")
+	c.Permanent = true
+	return create(c)
+}
+
+// newLogAtPermanentQuota gives ann the permanent sessions 1 to smallQuota.
+func newLogAtPermanentQuota(t testing.TB) *log {
 	l := newLog(t, fsm.Options{})
 	l.must(reportMemory(smallNodeBytes, ""))
 	policy := timers("default", 60_000, 0, 0)
 	policy.PermanentAllowed = ptr(true)
 	l.must(putPolicy(policy))
-	permanent := func(n int) *fsmpb.Command {
-		c := trustedLogin(n, "ann")
-		c.Permanent = true
-		return create(c)
-	}
 	for n := 1; n <= smallQuota; n++ {
-		l.must(permanent(n))
+		l.must(permanentLoginOfAnn(n))
 	}
-	for _, c := range []*fsmpb.Command{permanent(300), delegate(delegation(1, 300)), fillAttributes(1)} {
+	return l
+}
+
+func TestUserQuota_RevokedPermanentSessionsGiveWayAtOnce(t *testing.T) {
+	t.Parallel()
+	l := newLogAtPermanentQuota(t)
+	others := &fsmpb.RevokeUserSessions{User: "ann", Permanent: true, ExceptId: bytesOf(idOf(1)), Caller: system()}
+	l.apply(revokeUser(others), permanentLoginOfAnn(300))
+	wantActive(l, 1, 300, 2)
+}
+
+// The search for victims has no charge, so it must take less than the 10 µs of a command.
+func BenchmarkSearchAtPermanentQuota(b *testing.B) {
+	l, login := newLogAtPermanentQuota(b), permanentLoginOfAnn(300)
+	for b.Loop() {
+		l.m.ExtraWork(login)
+	}
+}
+
+func TestUserQuota_RejectsPermanentSessionsButNoLogin(t *testing.T) {
+	t.Parallel()
+	l := newLogAtPermanentQuota(t)
+	for _, c := range []*fsmpb.Command{permanentLoginOfAnn(300), delegate(delegation(1, 300)), fillAttributes(1)} {
 		l.wantField(c, session.CodeSessionLimit, "max_user_bytes")
 	}
 	l.must(create(trustedLogin(300, "ann")))
