@@ -57,7 +57,7 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 	case c.External.GetGrantsPolicy():
 	case c.Trusted:
 		if !s.mayActUnderPolicy(requester, l.policy) {
-			return contract.ErrServicePolicyForbidden(name)
+			return errTrustedLoginPolicyForbidden(name, c.Policy != "")
 		}
 		return s.checkTrustedLogin(c, requester, l)
 	case requester.isAdmin():
@@ -133,6 +133,15 @@ func errPermanentSessionForbidden() *session.Error {
 		Field:   "permanent",
 		Message: "the policy does not allow permanent sessions; an admin can change that with allow_permanent",
 	}
+}
+
+// errTrustedLoginPolicyForbidden does not advise more rights for a service that has only omitted its policy.
+func errTrustedLoginPolicyForbidden(policy string, wasNamed bool) *session.Error {
+	if wasNamed {
+		return contract.ErrServicePolicyForbidden(policy)
+	}
+	return &session.Error{Code: session.CodeForbidden, Field: "policy",
+		Message: "this service may not act under the user's policy " + policy + ": name one of its own in the login"}
 }
 
 // errIdleTimeoutForbidden rejects an idle timeout longer than the policy's.
