@@ -43,7 +43,7 @@ func TestFirewall_LimitsConnectionsOfEachClient(t *testing.T) {
 			}
 		}
 		if _, err := httpConnFrom(t, c.sameClient, c.proxy); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("beyond the limit of %s: got %v, want a refusal", c.client, err)
+			t.Errorf("beyond the limit of %s: got %v, want ECONNREFUSED", c.client, err)
 		}
 		if _, err := httpConnFrom(t, c.other, c.proxy); err != nil {
 			t.Errorf("from another client: %v", err)

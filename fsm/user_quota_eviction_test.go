@@ -83,7 +83,7 @@ func TestUserQuota_OnlyLoginEvictsFromSmallerPolicies(t *testing.T) {
 	wantActive(l, 1, smallQuota, smallQuota-16)
 }
 
-// A restored replica derives the charges anew, often with another base policy.
+// A restored replica recomputes the charges, often with another base policy.
 func TestUserQuota_EvictsSameSessionsAfterRestore(t *testing.T) {
 	t.Parallel()
 	run := func(restores bool) (active []bool) {

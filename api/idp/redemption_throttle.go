@@ -10,7 +10,8 @@ import (
 )
 
 // One source may cause failureBurst failed redemptions at once, and then one every failureInterval. The burst exceeds
-// maxRedemptions, so concurrent valid codes are never throttled.
+// maxRedemptions, so a source without recent failures is never throttled. A provider's own errors count, too, because
+// a forged code may cause them.
 const (
 	failureBurst    = 2 * maxRedemptions
 	failureInterval = 2 * time.Second

@@ -7,8 +7,8 @@ import (
 )
 
 // maxLookupBytes limits a directory's responses about one user, who may be allowed to edit its own entry. It suffices
-// for maxGroups direct and as many nested groups with names of 200 bytes. Decoded, short values take about fifty times
-// their size.
+// for maxGroups direct and as many nested groups with names of 200 bytes. Decoded, short values take many times their
+// size.
 const maxLookupBytes = 512 << 10
 
 var errLookupTooLarge = fmt.Errorf("the user's entry and groups exceed %d KiB; remove values of the e-mail attribute, "+
