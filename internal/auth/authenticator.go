@@ -43,8 +43,8 @@ type Authenticator interface {
 // ErrRejected means that the user is unknown or not allowed, or that the password is wrong.
 var ErrRejected = errors.New("user or password rejected")
 
-// ErrNotAllowed is ErrRejected for a user who is in none of the allowed groups.
-var ErrNotAllowed = fmt.Errorf("%w: the user is in no allowed group", ErrRejected)
+// ErrNotAllowed is ErrRejected for a user whom the directory knows, but who may not log in here.
+var ErrNotAllowed = fmt.Errorf("%w: the user is not allowed", ErrRejected)
 
 // ErrTimedOut means that an external system received a request and did not respond in time. Some systems delay their
 // response to a wrong password, so the timeout can reveal that a guess was wrong.
@@ -115,7 +115,8 @@ func (c *AuthenticatorChain) Close() {
 
 // Authenticate checks a login. stored is the password hash of the user's account, or "" if the user is unknown or has
 // no password. On error, only Result.Checked is valid. Errors: session.CodeUnauthenticated, session.CodeUnavailable if
-// no authenticator accepted and one was unavailable, session.CodeOverloaded, or ctx's error.
+// no authenticator accepted and one was unavailable, session.CodeTooLarge for a directory user above its limits,
+// session.CodeOverloaded, or ctx's error.
 func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash, password string) (Result, error) {
 	if c.IsLocal(storedHash) {
 		return c.authenticateLocal(ctx, storedHash, password)

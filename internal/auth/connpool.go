@@ -148,7 +148,7 @@ func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error
 	inTime := stop()
 	if raw.hasExceededLimit() { // another server would send the same
 		c.close()
-		return errLookupTooLarge
+		return errLookupTooLarge()
 	}
 	broken := err != nil && (!inTime || c.ldap.IsClosing() || isUnavailable(err))
 	noResponse := broken && !errors.Is(err, ErrRejected)

@@ -375,7 +375,7 @@ func TestDirectory_LimitsResponsesAboutEachUser(t *testing.T) {
 	c.MaxConnections, c.Timeout = 1, time.Minute
 	d := newDirectory(t, c)
 	_, err := d.Authenticate(t.Context(), `corp\large`, "right")
-	if outcome(err) != "unknown" || !strings.Contains(err.Error(), "512 KiB") || searches.Load() != 1 {
+	if session.CodeOf(err) != session.CodeTooLarge || !strings.Contains(err.Error(), "512 KiB") || searches.Load() != 1 {
 		t.Errorf("got %v after %d searches, want the limit after one", err, searches.Load())
 	}
 	for range 10 { // together, they exceed the limit

@@ -10,11 +10,16 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"github.com/hydrastore/hydrastore/internal/username"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // maxGroups limits the groups of one user. Exceeding it is an error, because truncation could drop the group that
 // matters.
 const maxGroups = 1000
+
+func errTooManyGroups() error {
+	return session.TooLarge("groups", "the user is in more than %d groups of the directory; remove it from some", maxGroups)
+}
 
 // entryAttributes returns the attributes to read from a user's entry.
 func (d *Directory) entryAttributes() []string {
@@ -38,15 +43,12 @@ func (d *Directory) readOpenLDAPGroups(c *ldap.Conn, who directoryUser, entry *l
 		return nil, err
 	}
 	dn := ldap.EscapeFilter(entry.DN)
-	found, err := d.search(c, &ldap.SearchRequest{
-		// no attributes: RFC 4511 4.5.1.8
-		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: maxGroups, Attributes: []string{"1.1"},
-		Filter: fmt.Sprintf("(|(memberUid=%s)(member=%s)(uniqueMember=%s))", ldap.EscapeFilter(login), dn, dn),
-	})
+	filter := fmt.Sprintf("(|(memberUid=%s)(member=%s)(uniqueMember=%s))", ldap.EscapeFilter(login), dn, dn)
+	names, err := d.searchGroups(c, filter)
 	if err != nil {
 		return nil, fmt.Errorf("search the user's groups: %w", err)
 	}
-	return parseGroups(distinguishedNames(found))
+	return parseGroups(names)
 }
 
 // matchingRuleInChain is Active Directory's LDAP_MATCHING_RULE_IN_CHAIN, which follows nested membership.
@@ -70,26 +72,35 @@ func (d *Directory) readActiveDirectoryGroups(
 	}
 	names := entry.GetEqualFoldAttributeValues("memberOf")
 	if len(names) > maxGroups {
-		return nil, fmt.Errorf("the user is in more than %d groups", maxGroups)
+		return nil, errTooManyGroups()
 	}
 	if d.config.NestedGroups && d.rules.needsGroups() {
-		found, err := d.search(c, &ldap.SearchRequest{
-			BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: maxGroups, Attributes: []string{"1.1"},
-			Filter: fmt.Sprintf("(member:%s:=%s)", matchingRuleInChain, ldap.EscapeFilter(entry.DN)),
-		})
+		nested, err := d.searchGroups(c, fmt.Sprintf("(member:%s:=%s)", matchingRuleInChain, ldap.EscapeFilter(entry.DN)))
 		if err != nil {
 			return nil, fmt.Errorf("search the user's nested groups: %w", err)
 		}
-		names = append(names, distinguishedNames(found)...)
+		names = append(names, nested...)
 	}
 	return parseGroups(names)
 }
 
-func distinguishedNames(entries []*ldap.Entry) (names []string) {
-	for _, e := range entries {
+// searchGroups returns the distinguished names of the groups that match filter.
+func (d *Directory) searchGroups(c *ldap.Conn, filter string) (names []string, err error) {
+	found, err := d.search(c, &ldap.SearchRequest{
+		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: maxGroups, Filter: filter,
+		Attributes: []string{"1.1"}, // no attributes: RFC 4511 4.5.1.8
+	})
+	// A lower limit of the server may be a wrong setting, which must not log out all users.
+	if ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded) && len(found) >= maxGroups {
+		return nil, errTooManyGroups()
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range found {
 		names = append(names, e.DN)
 	}
-	return names
+	return names, nil
 }
 
 func parseGroups(names []string) ([]directoryGroup, error) {
@@ -159,11 +170,12 @@ func (d *Directory) searchOne(c *ldap.Conn, r *ldap.SearchRequest) (*ldap.Entry,
 	return found[0], nil
 }
 
+// search also returns the entries that preceded an error.
 func (d *Directory) search(c *ldap.Conn, r *ldap.SearchRequest) ([]*ldap.Entry, error) {
 	r.DerefAliases, r.TimeLimit = ldap.NeverDerefAliases, int((d.config.Timeout+time.Second-1)/time.Second)
 	result, err := c.Search(r)
-	if err != nil {
+	if result == nil {
 		return nil, err
 	}
-	return result.Entries, nil
+	return result.Entries, err
 }

@@ -1,9 +1,10 @@
 package auth
 
 import (
-	"fmt"
 	"net"
 	"sync/atomic"
+
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // maxLookupBytes limits a directory's responses about one user, who may be allowed to edit its own entry. It suffices
@@ -11,8 +12,10 @@ import (
 // size.
 const maxLookupBytes = 512 << 10
 
-var errLookupTooLarge = fmt.Errorf("the user's entry and groups exceed %d KiB; remove values of the e-mail attribute, "+
-	"or groups", maxLookupBytes>>10)
+func errLookupTooLarge() error {
+	return session.Errorf(session.CodeTooLarge, "the user's entry and groups in the directory exceed %d KiB; remove "+
+		"values of the e-mail attribute, or groups", maxLookupBytes>>10)
+}
 
 // limitedConn fails its reads after maxLookupBytes. It is safe for concurrent use.
 type limitedConn struct {
@@ -25,7 +28,7 @@ func (c *limitedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.received.Add(int64(n))
 	if c.hasExceededLimit() {
-		return 0, errLookupTooLarge
+		return 0, errLookupTooLarge()
 	}
 	return n, err
 }

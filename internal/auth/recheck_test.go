@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-ldap/ldap/v3"
+
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/auth/slapdtest"
 	"github.com/hydrastore/hydrastore/session"
@@ -73,21 +75,57 @@ func TestDirectory_RecheckRefusesDisabledAccounts(t *testing.T) {
 		{"pwdAccountLockedTime", "000001010000Z"}:   "refused",
 		{"nsAccountLock", "TRUE"}:                   "refused",
 	} {
-		c := auth.DefaultDirectoryConfig(auth.Microsoft)
-		c.Domain, c.BaseDN, c.Insecure, c.Timeout = "CORP", slapdtest.BaseDN, true, testTimeout
-		c.SearchDN, c.SearchPassword, c.RecheckInterval = `CORP\search`, "secret", time.Minute
-		c.Servers = []string{fakeDirectory(t, func(operation byte, request string) [][]byte {
-			if operation == bindRequest {
-				return [][]byte{ldapResult(bindResponse, 0)}
-			}
+		c := recheckedDomain(t, func(request string) [][]byte {
 			attributes := map[string]string{"sAMAccountName": "ada"}
 			if strings.Contains(request, status[0]) {
 				attributes[status[0]] = status[1]
 			}
 			return [][]byte{entry("cn=Ada,"+slapdtest.BaseDN, attributes), ldapResult(searchDone, 0)}
-		})}
+		})
 		if _, err := newDirectory(t, c).Recheck(t.Context(), `corp\ada`); recheckOutcome(err) != want {
 			t.Errorf("%s: got %v, want %s", status, err, want)
+		}
+	}
+}
+
+// recheckedDomain configures a domain with a search account, which accepts every bind.
+func recheckedDomain(t *testing.T, search func(request string) [][]byte) auth.DirectoryConfig {
+	c := auth.DefaultDirectoryConfig(auth.Microsoft)
+	c.Domain, c.BaseDN, c.Insecure, c.Timeout = "CORP", slapdtest.BaseDN, true, testTimeout
+	c.SearchDN, c.SearchPassword, c.RecheckInterval = `CORP\search`, "secret", time.Minute
+	c.Servers = []string{fakeDirectory(t, func(operation byte, request string) [][]byte {
+		if operation == bindRequest {
+			return [][]byte{ldapResult(bindResponse, 0)}
+		}
+		return search(request)
+	})}
+	return c
+}
+
+func TestDirectory_RecheckRefusesUsersAboveLimits(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		groups, nameBytes int
+		result            uint16
+		want              string
+	}{
+		"at the limit":        {1000, 10, ldap.LDAPResultSuccess, "confirmed"},
+		"too many groups":     {1000, 10, ldap.LDAPResultSizeLimitExceeded, "not allowed"},
+		"too many bytes":      {10, 60_000, ldap.LDAPResultSuccess, "not allowed"},
+		"limit of the server": {2, 10, ldap.LDAPResultSizeLimitExceeded, "unknown"},
+	} {
+		groupName := strings.Repeat("g", tc.nameBytes)
+		c := recheckedDomain(t, func(request string) [][]byte {
+			if strings.Contains(request, "sAMAccountName") {
+				user := entry("cn=Ada,"+slapdtest.BaseDN, map[string]string{"sAMAccountName": "ada"})
+				return [][]byte{user, ldapResult(searchDone, 0)}
+			}
+			groups := slices.Repeat([][]byte{entry("cn="+groupName+","+slapdtest.BaseDN, nil)}, tc.groups)
+			return append(groups, ldapResult(searchDone, tc.result))
+		})
+		c.NestedGroups, c.AllowedGroups = true, []string{groupName}
+		if _, err := newDirectory(t, c).Recheck(t.Context(), `corp\ada`); recheckOutcome(err) != tc.want {
+			t.Errorf("%s: got %v, want %s", name, err, tc.want)
 		}
 	}
 }

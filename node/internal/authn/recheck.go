@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -113,6 +114,9 @@ func (r *Rechecks) recheck(ctx context.Context, user string) (c *fsmpb.RecheckUs
 			return c, nil
 		case errors.Is(err, auth.ErrNotAllowed):
 			c.Outcome = fsmpb.RecheckUser_OUTCOME_NOT_ALLOWED
+			if session.CodeOf(err) == session.CodeTooLarge { // the audit log shows only not_allowed
+				r.logger.Warn("a directory user exceeds a limit", slog.String("user", user), slog.Any("error", err))
+			}
 		case !errors.Is(err, auth.ErrRejected):
 			failure = cmp.Or(failure, err)
 		}
