@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"mime"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -22,7 +23,19 @@ var (
 		"the client's grant types")
 	// errNoResponse means that a request was sent, and timed out or lost its connection.
 	errNoResponse = errors.New("no response")
+	// errProviderDown means that the provider has not worked on an authorization code.
+	errProviderDown = errors.New("the provider is down")
 )
+
+// isProviderDown reports whether a request failed regardless of its content. A forged code may cause other server
+// errors, and timeouts.
+func isProviderDown(err error) bool {
+	if failed, ok := errors.AsType[*serverError](err); ok {
+		return failed.status == http.StatusServiceUnavailable
+	}
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "dial"
+}
 
 // redactRequestError describes a failed request without the response's body, which may repeat a token.
 func redactRequestError(endpoint string, err error) error {

@@ -210,7 +210,8 @@ func (c *Client) Finish(
 	return login, a.returnTo, err
 }
 
-// redeemInTurn is loginForCode within the limits on the provider's requests.
+// redeemInTurn returns the login for an authorization code, within the limits on the provider's requests. It returns
+// the errors of Finish.
 func (c *Client) redeemInTurn(ctx context.Context, a openAttempt, code string, from netip.Addr) (session.Login, error) {
 	p := c.provider
 	deadline := time.Now().Add(p.config.Timeout)
@@ -223,12 +224,21 @@ func (c *Client) redeemInTurn(ctx context.Context, a openAttempt, code string, f
 	defer release()
 	source := p.redemptions.sourceOf(from)
 	if err := p.throttle.take(source, p.config.Now()); err != nil {
+		p.warn("throttled a source of failed logins through an identity provider", nil, slog.String("source", source))
 		return session.Login{}, err
 	}
 	// The provider keeps working if the browser leaves, so that must not free the slot.
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(contract.WithoutTurns(ctx)), deadline)
 	defer cancel()
-	login, err := c.loginForCode(ctx, a, code, from)
+	auth, err := c.redeemCode(ctx, a, code)
+	if errors.Is(err, errProviderDown) {
+		p.throttle.refund(source)
+	}
+	if err != nil {
+		p.redemptions.countFailure(from)
+		return session.Login{}, c.reportRedemptionError(err)
+	}
+	login, err := c.loginFor(auth, from, a.reauthenticate == strconv.FormatBool(true))
 	if err != nil {
 		p.redemptions.countFailure(from)
 		return login, err
@@ -238,23 +248,20 @@ func (c *Client) redeemInTurn(ctx context.Context, a openAttempt, code string, f
 	return login, nil
 }
 
-// loginForCode redeems an authorization code. It returns the errors of Finish.
-func (c *Client) loginForCode(ctx context.Context, a openAttempt, code string, from netip.Addr) (session.Login, error) {
-	auth, err := c.redeemCode(ctx, a, code)
+// reportRedemptionError converts an error of redeemCode to one of Finish.
+func (c *Client) reportRedemptionError(err error) error {
 	switch {
 	case errors.Is(err, errCodeRefused):
-		return session.Login{}, errExpired()
+		return errExpired()
 	case errors.Is(err, errRefused):
-		return session.Login{}, ErrDenied()
+		return ErrDenied()
 	case errors.Is(err, errClientRejected):
 		c.provider.warn("an identity provider rejected the client", err)
-		return session.Login{}, errPermanent(errClientRejected.Error())
+		return errPermanent(errClientRejected.Error())
 	case errors.Is(err, errInvalidIDToken):
-		return session.Login{}, c.reportMisconfigured(err)
-	case err != nil:
-		return session.Login{}, c.reportUnavailable(err)
+		return c.reportMisconfigured(err)
 	}
-	return c.loginFor(auth, from, a.reauthenticate == strconv.FormatBool(true))
+	return c.reportUnavailable(err)
 }
 
 // authentication is what a provider has stated in exchange for an authorization code.
@@ -271,7 +278,7 @@ var errCodeRefused = errors.New("the provider refused the code")
 func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (auth authentication, err error) {
 	metadata, err := c.provider.cachedMetadata(ctx)
 	if err != nil {
-		return auth, err
+		return auth, fmt.Errorf("%w: %w", errProviderDown, err)
 	}
 	response, err := c.requestTokens(ctx, metadata, a, code)
 	if err != nil {
@@ -305,6 +312,9 @@ func (c *Client) requestTokens(
 	if err = redactRequestError("token", err); errors.Is(err, errRefused) {
 		c.provider.warn("an identity provider refused an authorization code", err)
 		return nil, errCodeRefused
+	}
+	if isProviderDown(err) {
+		return nil, fmt.Errorf("%w: %w", errProviderDown, err)
 	}
 	return nil, err
 }

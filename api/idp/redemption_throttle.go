@@ -10,8 +10,8 @@ import (
 )
 
 // One source may cause failureBurst failed redemptions at once, and then one every failureInterval. The burst exceeds
-// maxRedemptions, so a source without recent failures is never throttled. A provider's own errors count, too, because
-// a forged code may cause them.
+// maxRedemptions, so a source without recent failures is never throttled. A provider's own errors count, too, except
+// errProviderDown.
 const (
 	failureBurst    = 2 * maxRedemptions
 	failureInterval = 2 * time.Second

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,10 +52,39 @@ func TestLogin_ForgedCodesAreThrottledAtTheirSource(t *testing.T) {
 	if got := forged.Load(); got != failureBurst {
 		t.Errorf("the provider got %d forged codes, want %d", got, failureBurst)
 	}
+	if log := f.log.String(); !strings.Contains(log, `source="subnet 10.0.0.0"`) {
+		t.Errorf("the log does not name the source: %s", log)
+	}
 	f.browserAt("10.0.0.1").logIn()
 	f.browserAt("10.0.1.1").logIn()
 	f.ahead.Add(int64(2 * time.Second))
 	f.browserAt("10.0.0.9").logIn()
+}
+
+func TestLogin_OutageThrottlesNobody(t *testing.T) {
+	t.Parallel()
+	respondWith := func(status int) func(*fixture) {
+		return func(f *fixture) { f.setResponse("/token", idptest.Response{Status: status}) }
+	}
+	for name, tc := range map[string]struct {
+		fail func(*fixture)
+		want int
+	}{
+		"closed port":             {func(f *fixture) { f.provider.Stop() }, http.StatusServiceUnavailable},
+		"status 503":              {respondWith(http.StatusServiceUnavailable), http.StatusServiceUnavailable},
+		"status 500 is no outage": {respondWith(http.StatusInternalServerError), http.StatusTooManyRequests},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixtureWithStoppedClock(t)
+			f.browser().logIn()
+			tc.fail(f)
+			for range failureBurst {
+				f.browser().sendForgedCode()
+			}
+			f.want(f.browser().sendForgedCode(), tc.want, "")
+		})
+	}
 }
 
 func TestLogin_ValidCodesAreNotThrottled(t *testing.T) {

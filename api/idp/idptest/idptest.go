@@ -64,8 +64,9 @@ type Response struct {
 type Provider struct {
 	URL string // the issuer
 
-	key ed25519.PrivateKey
-	mu  sync.Mutex
+	server *httptest.Server
+	key    ed25519.PrivateKey
+	mu     sync.Mutex
 	Behaviour
 	grants    map[string]url.Values // the authorization request of each unused code and refresh token
 	refreshes int
@@ -79,12 +80,15 @@ func Start(t interface{ Cleanup(func()) }) *Provider {
 		"groups": []string{"finance"},
 	}
 	p.Secret = ClientSecret
-	server := httptest.NewUnstartedServer(http.HandlerFunc(p.serve))
-	p.URL = "http://" + server.Listener.Addr().String()
-	server.Start()
-	t.Cleanup(server.Close)
+	p.server = httptest.NewUnstartedServer(http.HandlerFunc(p.serve))
+	p.URL = "http://" + p.server.Listener.Addr().String()
+	p.server.Start()
+	t.Cleanup(p.Stop)
 	return p
 }
+
+// Stop closes the provider's port and connections. It may be called repeatedly.
+func (p *Provider) Stop() { p.server.Close() }
 
 func newKey() ed25519.PrivateKey {
 	_, key, _ := ed25519.GenerateKey(nil) // the system's random source does not fail
