@@ -3069,8 +3069,9 @@ components:
           minimum: 0
           maximum: 1099511627776
           description: |
-            The memory quota of one user's sessions, at least 262144. At the quota, the user's oldest sessions are
-            evicted, regardless of `on_limit`. 0 (default) = 1/1024 of the cluster's memory budget.
+            The memory quota of one user's sessions, at least 262144. At the quota, the oldest sessions of the policy
+            under which the user holds the most are evicted, regardless of `on_limit`.
+            0 (default) = 1/1024 of the cluster's memory budget.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
     Limits:
       type: object

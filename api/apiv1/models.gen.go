@@ -700,8 +700,9 @@ type LimitsChange struct {
 	// MaxSessions Maximum active sessions in the cluster. 0 = unlimited.
 	MaxSessions *int `json:"max_sessions,omitempty"`
 
-	// MaxUserBytes The memory quota of one user's sessions, at least 262144. At the quota, the user's oldest sessions are
-	// evicted, regardless of `on_limit`. 0 (default) = 1/1024 of the cluster's memory budget.
+	// MaxUserBytes The memory quota of one user's sessions, at least 262144. At the quota, the oldest sessions of the policy
+	// under which the user holds the most are evicted, regardless of `on_limit`.
+	// 0 (default) = 1/1024 of the cluster's memory budget.
 	MaxUserBytes *int64 `json:"max_user_bytes,omitempty"`
 
 	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
