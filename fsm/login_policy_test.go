@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -76,4 +77,18 @@ func TestPermanent_RequiresPolicyPermission(t *testing.T) {
 	l.wantLive(1, true)
 	l.must(revokeKey(1))
 	l.must(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Caller: system()}))
+}
+
+func TestLogin_TellsServiceToNameItsPolicy(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	for policy, wantAdvice := range map[string]bool{"": true, serviceNames[greedyKey]: false} {
+		login := s.loginBy(modestKey)
+		login.GetCreateSession().Policy = policy
+		got := s.do(login)
+		hasAdvice := strings.Contains(got.GetRejection().GetMessage(), "name one of its own")
+		if codeOf(got) != session.CodeForbidden || hasAdvice != wantAdvice {
+			t.Errorf("policy %q: got %v, want forbidden; with the advice: %v", policy, got, wantAdvice)
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -247,6 +248,36 @@ func TestPacedSnapshot_DelaysLargeWritesEvenly(t *testing.T) {
 			}
 			if longest == 0 || longest > 6<<20 {
 				t.Errorf("small keys in database %d: an entry waited for %d bytes, want 1 to 6 MiB", smallKeysDB, longest)
+			}
+		})
+	}
+}
+
+// The snapshot has one collection of 40 MB, and may retain 16 MiB.
+func TestPacedSnapshot_DelaysWritesToCollectionEvenly(t *testing.T) {
+	t.Parallel()
+	const elements, elementBytes = 400, 100_000
+	for kind, commands := range map[string]struct{ add, overwrite string }{
+		"hash": {"hset", "hset"}, "list": {"rpush", "lset"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newShop(t, fsm.Options{})
+			for n := range elements {
+				args := []string{"large", noise(n, elementBytes)}
+				if kind == "hash" {
+					args = slices.Insert(args, 1, fmt.Sprint(n))
+				}
+				a.done(operation(commands.add, args...))
+			}
+			a.must(reportMemory(256<<20, ""))
+			s := startSlowSnapshot(t, a)
+			var longest int64
+			for n := range elements {
+				overwrite := operation(commands.overwrite, "large", fmt.Sprint(n), noise(n+1, elementBytes))
+				longest = max(longest, s.awaitedBytes(overwrite))
+			}
+			if longest == 0 || longest > 6<<20 {
+				t.Errorf("%s: an entry waited for %d bytes, want 1 to 6 MiB", kind, longest)
 			}
 		})
 	}
