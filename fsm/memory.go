@@ -24,6 +24,7 @@ func (m *Machine) MemoryBytes() int64 {
 func (s *state) sessionAndUserBytes() int64 {
 	sessionBytes := int64(s.sessions.n)*budget.SessionRecordBytes + s.sessions.renewalReserveBytes
 	userBytes := int64(s.users.count())*budget.UserRecordBytes + int64(s.users.bySubject.Len())*pinIndexBytes
+	userBytes += int64(s.users.policyCharges.Len()) * policyChargeBytes
 	return s.arena.Bytes + sessionBytes + userBytes
 }
 

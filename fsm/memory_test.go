@@ -136,7 +136,7 @@ func (l *log) applyEach(w workload, numbers []int) {
 // Data may use most of a node's memory, so no kind of it may take much more than it counts. Not parallel: it measures
 // the heap.
 func TestMemoryBytes_CoverTheHeap(t *testing.T) {
-	const count = 20_000
+	const count, policies = 20_000, 16
 	elements := func(command string, perKey int, args func(n int) []string) workload {
 		return func(n int) *fsmpb.Command {
 			return ofShop(operation(command, append([]string{fmt.Sprint("key:", n/perKey)}, args(n)...)...), n)
@@ -157,6 +157,12 @@ func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 			c.Address = bytesOf(idOf(-n / 2))
 			return create(c)
 		},
+		"logins under several policies": func(n int) *fsmpb.Command {
+			c := trustedLogin(n, fmt.Sprint("user", n/policies))
+			c.Policy = fmt.Sprint("p", n%policies)
+			c.Address = bytesOf(idOf(-n))
+			return create(c)
+		},
 		"short strings": plainKeys(1),
 		"long strings":  plainKeys(1025),
 	}
@@ -169,6 +175,9 @@ func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 	}
 	for name, w := range cases {
 		a := newShop(t, fsm.Options{})
+		for n := range policies {
+			a.must(putPolicy(timers(fmt.Sprint("p", n), 60_000, 0, 0)))
+		}
 		heap, accounted := testutil.LiveHeapBytes(), a.m.MemoryBytes()
 		a.fill(w, count)
 		heap, accounted = testutil.LiveHeapBytes()-heap, a.m.MemoryBytes()-accounted

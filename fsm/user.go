@@ -41,7 +41,9 @@ type userRec struct {
 	details       mem.Ref // an encodedUserInfo or a pin, as flags say; otherwise the settings of an application's account
 	roles         uint8
 	flags         uint8
-	basePolicy    uint8 // see addPolicyCharge; it fits the padding here, but is not encoded and differs between replicas
+
+	// chargedPolicies is derived and not encoded, like userLinks. It is here because it fits the padding.
+	chargedPolicies chargedPolicies
 }
 
 func (u *userRec) hasAccount() bool { return u.flags&userHasAccount != 0 }

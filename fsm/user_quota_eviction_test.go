@@ -83,7 +83,7 @@ func TestUserQuota_OnlyLoginEvictsFromSmallerPolicies(t *testing.T) {
 	wantActive(l, 1, smallQuota, smallQuota-16)
 }
 
-// A restored replica recomputes the charges, often with another base policy.
+// A restored replica recomputes the charges, and their memory.
 func TestUserQuota_EvictsSameSessionsAfterRestore(t *testing.T) {
 	t.Parallel()
 	run := func(restores bool) (active []bool) {
@@ -108,8 +108,12 @@ func TestUserQuota_EvictsSameSessionsAfterRestore(t *testing.T) {
 				_, ok := s.m.SessionByKey(keyOf(key))
 				active = append(active, ok)
 			}
+			before := s.m.MemoryBytes()
 			if restores {
 				s.reinstall()
+			}
+			if got := s.m.MemoryBytes(); got != before {
+				t.Fatalf("step %d: a restored replica counts %d bytes, want %d", step, got, before)
 			}
 		}
 		wantActive(s.log, first, first+100, 0)
@@ -117,5 +121,24 @@ func TestUserQuota_EvictsSameSessionsAfterRestore(t *testing.T) {
 	}
 	if !slices.Equal(run(false), run(true)) {
 		t.Error("a restored replica has evicted other sessions")
+	}
+}
+
+func TestUserQuota_ChargesOfEndedPoliciesTakeNoMemory(t *testing.T) {
+	t.Parallel()
+	for kept := range 3 {
+		s := newServices(t)
+		s.must(s.passwordLogin(s.nextKey(), "ann"))
+		keys := []int{s.last}
+		keys = append(keys, s.logInAnn(modestKey))
+		keys = append(keys, s.logInAnn(greedyKey))
+		for _, key := range slices.Delete(keys, kept, kept+1) {
+			s.must(revokeKey(key))
+		}
+		got := s.m.MemoryBytes()
+		s.reinstall()
+		if want := s.m.MemoryBytes(); got != want {
+			t.Errorf("with session %d: got %d bytes, want the %d of a restored replica", kept, got, want)
+		}
 	}
 }
