@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -26,9 +27,8 @@ var errRequeue = errors.New("messages are pending")
 
 // blockingPop implements BLPOP and its relatives outside MULTI.
 func (c *conn) blockingPop(r request) {
-	timeout, err := r.command.data.Timeout(r.args)
 	keys := r.keys()
-	if err != nil || len(keys) == 0 {
+	if len(keys) == 0 {
 		c.enqueueCommand(r) // the command reports its own syntax errors
 		return
 	}
@@ -40,32 +40,43 @@ func (c *conn) blockingPop(r request) {
 		return
 	}
 	defer c.account.release(r.held + len(keys)*waitOverhead)
-	w := &popWaiter{waiter: c.newWaiter(r.command.data.Awaits, keys, timeout)}
+	w := &popWaiter{waiter: c.newWaiter(r.command.data.Awaits, keys)}
+	// Parsing a timeout can take a millisecond. An attempt pays for that in the application's slots, so it comes first.
+	setDeadline := sync.OnceFunc(func() {
+		timeout, _ := r.command.data.Timeout(r.args) // the attempt has validated it
+		w.setTimeout(timeout)
+	})
 	var reply keyspace.Reply
-	for err = errRequeue; errors.Is(err, errRequeue); {
+	err := errRequeue
+	for errors.Is(err, errRequeue) {
 		c.flush()
 		if !c.canSendReplies() {
 			return
 		}
-		reply, err = c.awaitPop(contract.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)
+		reply, err = c.awaitPop(contract.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w, setDeadline)
 	}
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
 }
 
-func (c *conn) newWaiter(valueType keyspace.Type, keys []string, timeout time.Duration) *waiter {
-	w := &waiter{transport: &c.transport}
+func (c *conn) newWaiter(valueType keyspace.Type, keys []string) *waiter {
+	w := &waiter{transport: &c.transport, began: time.Now()}
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
 		w.keys = append(w.keys, blockingKey{c.client.db, key, valueType})
 	}
-	if timeout > 0 {
-		w.deadline = time.Now().Add(timeout)
-	}
 	return w
 }
 
-// awaitPop tries the pop at the start, after each signal and at the deadline.
-func (c *conn) awaitPop(pop contract.Command, w *popWaiter) (keyspace.Reply, error) {
+// setTimeout counts from the start of the command; 0 = none.
+func (w *waiter) setTimeout(timeout time.Duration) {
+	if timeout > 0 {
+		w.deadline = w.began.Add(timeout)
+	}
+}
+
+// awaitPop tries the pop at the start, after each signal and at the deadline. It calls setDeadline after an attempt
+// has found nothing.
+func (c *conn) awaitPop(pop contract.Command, w *popWaiter, setDeadline func()) (keyspace.Reply, error) {
 	queues := &c.ensureKeyspaceEventHub().waiters
 	queues.addWaiter(w)
 	defer queues.removeWaiter(w)
@@ -79,7 +90,7 @@ func (c *conn) awaitPop(pop contract.Command, w *popWaiter) (keyspace.Reply, err
 	queues.waitForEarlierWaiters(c.requestContext(), w)
 	for {
 		w.signaled.Store(false)
-		last := deadlinePassed(w.deadline)
+		began := time.Now()
 		replies, err := runTransaction(c.requestContext(), c.keyspace, pop)
 		if err == nil && !replies[0].IsNull() {
 			return replies[0], nil
@@ -87,8 +98,12 @@ func (c *conn) awaitPop(pop contract.Command, w *popWaiter) (keyspace.Reply, err
 		if c.client.blocked && errors.Is(err, keyspace.ErrWrongType) {
 			err = c.wrongTypeErrorIfUnblocked(c.requestContext(), w.waiter)
 		}
-		if err != nil || last {
-			return keyspace.Reply{Kind: keyspace.KindNullArray}, err
+		if err != nil {
+			return keyspace.Reply{}, err
+		}
+		setDeadline()
+		if wasLast := !w.deadline.IsZero() && !began.Before(w.deadline); wasLast {
+			return keyspace.Reply{Kind: keyspace.KindNullArray}, nil
 		}
 		queues.markWaiterBlocked(w)
 		c.setBlocked(true)

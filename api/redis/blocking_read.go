@@ -47,8 +47,10 @@ func (c *conn) blockingRead(r request) {
 	if !c.canSendReplies() {
 		return
 	}
+	w := c.newWaiter(keyspace.TypeStream, keys)
+	w.setTimeout(timeout)
 	reply, err := c.awaitEntries(&streamRead{
-		waiter:  c.newWaiter(keyspace.TypeStream, keys, timeout),
+		waiter:  w,
 		command: contract.Command{DB: c.client.db, Name: r.command.name, Args: r.args},
 	})
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })

@@ -5,9 +5,11 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -77,6 +79,25 @@ func TestBlockingPop_TimesOutWithoutWriting(t *testing.T) {
 		t.Errorf("returned after %v and %d log entries", elapsed, entries)
 	}
 	w.play("[null array]", "MULTI", "BLPOP q 0", "EXEC")
+}
+
+// Command.Timeout is not metered. The test is not parallel, because it changes the command table.
+func TestBlockingPop_ParsesTimeoutOnlyAfterChargedAttempt(t *testing.T) {
+	var calls atomic.Int32
+	pop := keyspace.Lookup("blpop")
+	parse := pop.Timeout
+	t.Cleanup(func() { pop.Timeout = parse })
+	pop.Timeout = func(args []string) (time.Duration, error) {
+		calls.Add(1)
+		return parse(args)
+	}
+	w := start(t).open()
+	w.play("-ERR timeout is not a float…", "BLPOP q x")
+	w.play(`["q" "1"]`, "RPUSH q 1", "BLPOP q 1")
+	w.play("null array", "BLPOP q 0.01")
+	if got := calls.Load(); got != 1 {
+		t.Errorf("the connection parsed %d timeouts, want only that of the pop that found nothing", got)
+	}
 }
 
 func TestBlockingPop_SkipsDisconnectedClients(t *testing.T) {

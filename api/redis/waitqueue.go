@@ -20,6 +20,7 @@ type blockingKey struct {
 type waiter struct {
 	transport *transport
 	keys      []blockingKey
+	began     time.Time
 	deadline  time.Time   // zero = none
 	signaled  atomic.Bool // a key may have changed since the last attempt began
 }

@@ -36,7 +36,8 @@ type Command struct {
 	Unconditional func(args []string) bool
 	// Timeout is set for blocking commands and returns how long the client wants to wait; 0 means forever. Run never
 	// blocks: it returns a null reply, as Redis does inside MULTI, and the caller waits and retries. After an error,
-	// the arguments are invalid or do not ask to wait, and the first reply of Run is final.
+	// the arguments are invalid or do not ask to wait, and the first reply of Run is final. Timeout is not metered, and
+	// for a pop it can cost as much as Run.
 	Timeout func(args []string) (time.Duration, error)
 	// Awaits is the type whose write to one of the keys ends the wait of a blocking command.
 	Awaits Type
