@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -321,7 +322,7 @@ func normalizeScalar(typeName, text string) (string, error) {
 		}
 		return strconv.FormatInt(n, 10), nil
 	case "double":
-		if _, err := strconv.ParseFloat(bare, 64); err != nil {
+		if !decimalNumber.MatchString(bare) {
 			return "", errors.New("a number is expected")
 		}
 		return bare, nil
@@ -402,3 +403,6 @@ func (p *parser) parseMember(members map[string]Value) error {
 	members[name] = v
 	return p.expectEndTag()
 }
+
+// decimalNumber validates a double without converting it, which is slow for some values.
+var decimalNumber = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)

@@ -31,6 +31,7 @@ func TestParse(t *testing.T) {
 		wrap("<i4>-0</i4>"):                                            text("0"),
 		wrap("<i8>9223372036854775807</i8>"):                           text("9223372036854775807"),
 		wrap("<boolean>1</boolean>"):                                   text("1"),
+		wrap("<double>-1E+999</double>"):                               text("-1E+999"),
 		wrap("<double>1.5</double>"):                                   text("1.5"),
 		wrap("<base64>cMOk\nc3M=</base64>"):                            text("päss"),
 		wrap("<dateTime.iso8601>20260101T00:00:00</dateTime.iso8601>"): text("20260101T00:00:00"),
