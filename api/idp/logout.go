@@ -14,7 +14,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
-	"github.com/hydrastore/hydrastore/internal/jwtlimit"
+	"github.com/hydrastore/hydrastore/internal/jsonlimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -47,8 +47,8 @@ func errInvalidToken(message string) error { return session.Invalid("logout_toke
 // VerifyLogoutToken verifies a token of OpenID Connect Back-Channel Logout 1.0, and returns the sessions that it
 // selects. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read), CodeOverloaded.
 func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*contract.ProviderLogout, error) {
-	if !jwtlimit.HasFewValues(token) {
-		return nil, errInvalidToken("logout_token is not a signed token (JWT), or has too many values")
+	if !jsonlimit.IsCheapToken(token) {
+		return nil, errInvalidToken("logout_token is not a signed token (JWT), or has too many or extreme values")
 	}
 	var unverified struct {
 		Issuer string `json:"iss"` // selects the keys that verify the token

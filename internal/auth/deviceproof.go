@@ -12,7 +12,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/jwtlimit"
+	"github.com/hydrastore/hydrastore/internal/jsonlimit"
 )
 
 // Device Bound Session Credentials proofs are small JWTs. Browsers sign them with a key that never leaves the device.
@@ -60,7 +60,7 @@ func VerifyDeviceProof(publicKey []byte, token string) (challenge string, err er
 
 // parseDeviceToken parses, but does not verify, a token that uses one of the two algorithms that browsers support.
 func parseDeviceToken(token string) (*jose.JSONWebSignature, error) {
-	if len(token) > contract.MaxDeviceProofBytes || !jwtlimit.HasFewValues(token) {
+	if len(token) > contract.MaxDeviceProofBytes || !jsonlimit.IsCheapToken(token) {
 		return nil, errInvalidDeviceProof
 	}
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.ES256, jose.RS256})

@@ -12,6 +12,7 @@ import (
 	"github.com/go-webauthn/webauthn/webauthn"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/jsonlimit"
 )
 
 const (
@@ -109,9 +110,15 @@ func encodeOptions(options any) string {
 	return string(text)
 }
 
+// maxResponseValues is ample for the JSON of a PublicKeyCredential (WebAuthn Level 3, section 5.1), which has about 20.
+const maxResponseValues = 128
+
 // Register verifies the JSON response to CreationOptions, and adds the passkey to Factors. It returns nil if the
 // response is invalid or the passkey is already enrolled.
 func (c Ceremony) Register(response string) *fsmpb.Passkey {
+	if !jsonlimit.IsCheap([]byte(response), maxResponseValues) {
+		return nil
+	}
 	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response))
 	if err != nil {
 		return nil
@@ -144,6 +151,9 @@ func dropAttestation(a *protocol.AttestationObject) {
 // Authenticate verifies the JSON response to RequestOptions, and records the passkey's signature counter in Factors. It
 // rejects a counter that has not increased, which indicates a cloned authenticator.
 func (c Ceremony) Authenticate(response string) bool {
+	if !jsonlimit.IsCheap([]byte(response), maxResponseValues) {
+		return false
+	}
 	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(response))
 	if err != nil {
 		return false

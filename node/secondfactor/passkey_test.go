@@ -80,6 +80,19 @@ func TestCeremony_DoesNotVerifyAttestation(t *testing.T) {
 	}
 }
 
+func TestCeremony_RejectsExpensiveResponses(t *testing.T) {
+	t.Parallel()
+	with := func(number, response string) string { return `{"unknown":` + number + "," + response[1:] }
+	c, a := newCeremony()
+	if c.Register(with("1e100", a.respond(true))) != nil || c.Register(with("1", a.respond(true))) == nil {
+		t.Fatal("an extreme number was registered, or an ordinary one was not")
+	}
+	a.counter++
+	if c.Authenticate(with("1e100", a.respond(false))) || !c.Authenticate(with("1", a.respond(false))) {
+		t.Error("an extreme number was accepted, or an ordinary one was not")
+	}
+}
+
 func TestCeremony_RejectsForeignResponses(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*authenticator){
