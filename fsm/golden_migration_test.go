@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"cmp"
+	"crypto/sha256"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
@@ -167,8 +168,16 @@ func goldenMigration() []goldenStep {
 }
 
 func goldenListPart(offset uint64) *fsmpb.StoredKey {
+	const db = 3
+	name := []byte("queue")
+	if offset > 0 {
+		salt := bytesOf(keyOf(73))
+		hash := sha256.Sum256(append(salt, name...))
+		hash[len(hash)-1] ^= db
+		name = hash[:]
+	}
 	return &fsmpb.StoredKey{
-		Application: "shop", Db: 3, Name: []byte("queue"), ExpireAt: start + 600_000, Type: 3, Offset: offset,
+		Application: "shop", Db: db, Name: name, ExpireAt: start + 600_000, Type: 3, Offset: offset,
 		Elements: [][]byte{[]byte("a"), []byte("b")},
 	}
 }

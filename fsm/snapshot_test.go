@@ -245,3 +245,19 @@ func forge[M any, P interface {
 func withoutIndex(t testing.TB, snapshot []byte) []byte {
 	return forge(t, snapshot, block.Header, func(h *fsmpb.SnapshotHeader) { h.Index = 0 })
 }
+
+// Quotas follow the size of the disks, so a snapshot must not exceed the accounted memory.
+func TestSnapshot_HasNameOfCollectionOnce(t *testing.T) {
+	t.Parallel()
+	const elements = 50_000
+	a, name := newShop(t, fsm.Options{}), noise(1, 65_000)
+	a.done(operation("rpush", append([]string{name}, make([]string, elements)...)...))
+	if got := len(snapshotOf(t, a.m)); got > 2*len(name)+4*elements {
+		t.Errorf("the snapshot has %d bytes, and the state counts %d", got, a.m.MemoryBytes())
+	}
+	a.reinstall()
+	got := a.dryRunUnlocked(transaction(1, operation("llen", name), operation("randomkey"))).Replies
+	if got[0].Int != elements || got[1].Str != name {
+		t.Errorf("the restored key has %d elements and a name of %d bytes", got[0].Int, len(got[1].Str))
+	}
+}

@@ -8565,7 +8565,7 @@ type StoredKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Application   string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
 	Db            uint32                 `protobuf:"varint,2,opt,name=db,proto3" json:"db,omitempty"`
-	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // in a record with an offset, the key's salted hash
 	ExpireAt      int64                  `protobuf:"varint,4,opt,name=expire_at,json=expireAt,proto3" json:"expire_at,omitempty"`
 	Type          uint32                 `protobuf:"varint,5,opt,name=type,proto3" json:"type,omitempty"`        // a keyspace.Type
 	Elements      [][]byte               `protobuf:"bytes,6,rep,name=elements,proto3" json:"elements,omitempty"` // see keyspace.Value

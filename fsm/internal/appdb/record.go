@@ -79,7 +79,7 @@ func (d frozenDatabase) yieldRecords(it *kvstore.Item, r *keyRecord, yield func(
 
 func (d frozenDatabase) beginRecord(r *keyRecord, it *kvstore.Item, offset int) {
 	name := it.Name
-	if omitsKeyNames(d.db) {
+	if omitsKeyNames(d.db) || offset > 0 { // a name can be longer than the elements of a record
 		name = string(it.Hash[:])
 	}
 	r.buffer = r.buffer[:0]
@@ -139,13 +139,13 @@ func (t *Table) parseKeyRecord(m *fsmpb.StoredKey, previous importedKey) (import
 	if err := t.checkKeyFields(m); err != nil {
 		return k, err
 	}
-	nameErr := t.setImportedName(k, m.Name)
+	nameErr := t.setImportedName(k, m)
 	old := k.app.databases[k.db].Get(k.item.Hash)
 	if previous.app == k.app && previous.db == k.db && previous.item.Hash == k.item.Hash {
 		old = previous.item
 	}
 	if old != nil {
-		k.item.Entry = old.Entry
+		k.item.Name, k.item.Entry = old.Name, old.Entry
 	}
 	switch have := uint64(keyspace.ElementCount(k.item.Value)); {
 	case m.Offset < have:
@@ -161,13 +161,13 @@ func (t *Table) parseKeyRecord(m *fsmpb.StoredKey, previous importedKey) (import
 	return k, err
 }
 
-// setImportedName sets the name and the hash of k's item.
-func (t *Table) setImportedName(k importedKey, name []byte) *session.Error {
-	if omitsKeyNames(k.db) {
-		copy(k.item.Hash[:], name)
-		return check.KeyHash("name", name)
+// setImportedName sets the hash of k's item, and its name if the record has that.
+func (t *Table) setImportedName(k importedKey, m *fsmpb.StoredKey) *session.Error {
+	if omitsKeyNames(k.db) || m.Offset > 0 {
+		copy(k.item.Hash[:], m.Name)
+		return check.KeyHash("name", m.Name)
 	}
-	k.item.Name = string(name)
+	k.item.Name = string(m.Name)
 	k.item.Hash = k.app.settings.key(k.db, k.item.Name).hash
 	s, taken := t.sessions.ByKey(k.item.Hash)
 	return check.That("name", s.Ref == 0 && !taken, "is also that of a session key")
