@@ -481,6 +481,7 @@ func goldenTransactions() []*fsmpb.Transaction {
 		transaction(76, operation("rename", sessionKey(1), sessionKey(4)), operation(fsm.OpWatch, "w")),
 		transaction(77, operation("sadd", "s", "a", "b", "c"),
 			operation("spop", "s")),
+		transaction(78, operation("zadd", "z", "-inf", "a", "0.1", "b"), operation("xadd", "x", "1-2", "field", "value")),
 		{Operations: []*fsmpb.Operation{stale, operation("hgetall", sessionKey(2))}, Imported: true},
 		{Watches: []*fsmpb.Watch{{Db: 3, Key: []byte("n"), Token: 1, Existed: true}}},
 		{Operations: []*fsmpb.Operation{both}, Digest: []byte("other"), NowMs: start},

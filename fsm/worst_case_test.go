@@ -142,6 +142,22 @@ func (f *worstCaseFixture) reset(c worstCase) {
 	if uses("$cart") {
 		f.load(0, "hset $cart"+cartFields, f.keyCount("$cart"), 1)
 	}
+	for word, template := range collectionSessions {
+		if uses(word) {
+			f.loadCollectionSessions(word, template)
+		}
+	}
+}
+
+// collectionSessions has the commands that build the session keys which are slowest to decode.
+var collectionSessions = map[string]string{
+	"$list": "rpush original ( $i )", "$set": "sadd original ( $i )", "$zset": "zadd original ( $tiny $i )",
+}
+
+func (f *worstCaseFixture) loadCollectionSessions(word, template string) {
+	const elements = 100
+	f.load(0, template, elements, elements)
+	f.load(0, "copy original "+word, f.keyCount(word), 1)
 }
 
 var cartFields = func() (fields string) {
@@ -241,7 +257,7 @@ func (f *worstCaseFixture) valueOf(variable string) string {
 		return worstCaseConstants["$1k"] + strconv.Itoa(f.serial)
 	case "$key":
 		return "key" + strconv.Itoa(f.serial%f.keyCount(variable))
-	case "$session", "$cart":
+	case "$session", "$cart", "$list", "$set", "$zset":
 		return "sess" + variable[1:] + strconv.Itoa(f.serial%f.keyCount(variable))
 	case "$new":
 		return "new" + strconv.Itoa(f.serial)

@@ -61,14 +61,19 @@ type sortedSet struct {
 	ranks  *tree[scoredMember]
 }
 
-func (sortedSet) Type() Type                   { return TypeSortedSet }
-func (z sortedSet) Len() int                   { return z.ranks.len() }
-func (z sortedSet) Elements() iter.Seq[string] { return flattenPairs(z.All()) }
-func (z sortedSet) nameReplyAt(i int) Reply    { return z.ranks.at(i).nameReply() }
-func (z sortedSet) valueReplyAt(i int) Reply   { return z.ranks.at(i).scoreReply() }
+func (sortedSet) Type() Type                 { return TypeSortedSet }
+func (z sortedSet) Len() int                 { return z.ranks.len() }
+func (z sortedSet) nameReplyAt(i int) Reply  { return z.ranks.at(i).nameReply() }
+func (z sortedSet) valueReplyAt(i int) Reply { return z.ranks.at(i).scoreReply() }
 
 func (z sortedSet) Size() int {
 	return 2*treeOverhead + z.Len()*scoredMemberOverhead + z.scores.nameBytes
+}
+
+func (z sortedSet) Elements() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		z.ranks.walk(0, func(m scoredMember) bool { return yield(m.name) && yield(ScoreElement(m.score)) })
+	}
 }
 
 func (z sortedSet) All() iter.Seq2[string, string] {
@@ -198,7 +203,7 @@ func (z sortedSet) removeAll(m Meter, names []string) (sortedSet, error) {
 func appendToSortedSet(v Value, elements []string) (Value, error) {
 	members := make([]scoredMember, 0, len(elements)/2)
 	for pair := range slices.Chunk(elements, 2) {
-		score, err := parseFloat(pair[1])
+		score, err := ParseScoreElement(pair[1])
 		if err != nil {
 			return nil, err
 		}

@@ -14,8 +14,8 @@ type Value interface {
 	// Size estimates the bytes of heap that the value occupies. It takes constant time and depends on the content alone.
 	Size() int
 	// Elements serializes the value for [AppendElements]: a string itself, the elements of a list or set, the alternating
-	// fields and values of a hash, the alternating members and scores of a sorted set, or the [StreamHeader] and the
-	// entries of a stream.
+	// fields and values of a hash, the alternating members and scores ([ScoreElement]) of a sorted set, or the
+	// [StreamHeader] and the entries of a stream.
 	Elements() iter.Seq[string]
 }
 

@@ -2,6 +2,7 @@ package keyspace_test
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"runtime"
@@ -55,11 +56,23 @@ func TestExtend_RejectsInvalidInput(t *testing.T) {
 		{nil, keyspace.TypeNone, "a"}, {nil, 99, "a"}, {nil, keyspace.TypeList, ""}, {nil, keyspace.TypeString, "a b"},
 		{keyspace.String("a"), keyspace.TypeString, "b"}, {keyspace.String("a"), keyspace.TypeList, "b"},
 		{nil, keyspace.TypeHash, "a"}, {nil, keyspace.TypeHash, "a 1 a 2"}, {nil, keyspace.TypeSet, "a a"},
-		{nil, keyspace.TypeSortedSet, "a"}, {nil, keyspace.TypeSortedSet, "a nan"}, {nil, keyspace.TypeSortedSet, "a 1 a 2"},
+		{nil, keyspace.TypeSortedSet, "a"}, {nil, keyspace.TypeSortedSet, "a 1.5"},
+		{nil, keyspace.TypeSortedSet, "a " + keyspace.ScoreElement(math.NaN())},
+		{nil, keyspace.TypeSortedSet, "a " + keyspace.ScoreElement(1) + " a " + keyspace.ScoreElement(2)},
 	} {
 		if v, err := keyspace.AppendElements(c.start, c.t, strings.Fields(c.elements)); v != nil || err == nil {
 			t.Errorf("%v: got %v, %v", c, v, err)
 		}
+	}
+}
+
+func TestElements_HaveBinaryScores(t *testing.T) {
+	t.Parallel()
+	s := newStore()
+	s.must(t, "ZADD k -inf a 1.5 b")
+	want := []string{"a", "\xff\xf0\x00\x00\x00\x00\x00\x00", "b", "\x3f\xf8\x00\x00\x00\x00\x00\x00"}
+	if got := slices.Collect(s.dbs[0]["k"].Value.Elements()); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -142,7 +142,7 @@ func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
 	case *goredis.ZSliceCmd:
 		for _, z := range c.Val() {
 			member, _ := z.Member.(string)
-			elements = append(elements, member, keyspace.FormatFloat(z.Score))
+			elements = append(elements, member, keyspace.ScoreElement(z.Score))
 		}
 	}
 	return elements
@@ -159,11 +159,15 @@ func (v *redisValue) createCommands(name string) [][]any {
 // addElementsCommand returns the Redis command that adds v, which is not a stream, to the key name.
 func (v *redisValue) addElementsCommand(name string) []any {
 	command := []any{commandsByType[v.kind].create, name}
-	for i := range v.elements {
-		if v.kind == keyspace.TypeSortedSet {
-			i ^= 1 // ZADD takes the score first
+	if v.kind == keyspace.TypeSortedSet {
+		for pair := range slices.Chunk(v.elements, 2) {
+			score, _ := keyspace.ParseScoreElement(pair[1]) // Redis stores no NaN
+			command = append(command, keyspace.FormatFloat(score), pair[0])
 		}
-		command = append(command, v.elements[i])
+		return command
+	}
+	for _, element := range v.elements {
+		command = append(command, element)
 	}
 	return command
 }
