@@ -131,6 +131,7 @@ func TestNotifications_FollowTheSetting(t *testing.T) {
 	w, subscriber := h.open(), h.peer().open()
 	w.play("+OK", "CONFIG SET notify-keyspace-events Egx")
 	subscriber.play(`["notify-keyspace-events" "gxE"]`, "CONFIG GET notify-*")
+	subscriber.play(`["notify-keyspace-events" "gxE"]`, "CONFIG GET Notify-Keyspace-Events")
 	subscriber.play(`["psubscribe" "*" :1]`, "PSUBSCRIBE *")
 	w.play("+OK", "SET k v PX 100")
 	h.advance(101 * time.Millisecond)

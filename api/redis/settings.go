@@ -34,8 +34,12 @@ func checkSettingPatterns(patterns []string) error {
 	return nil
 }
 
+// keyspaceCommandsForConfigGet matches no pattern, because it runs outside the application's slots.
 func keyspaceCommandsForConfigGet(patterns []string) []contract.Command {
-	if checkSettingPatterns(patterns) != nil || !anyPatternMatchesSetting(patterns, keyspace.NotifySetting) {
+	mayMatch := func(p string) bool {
+		return strings.ContainsAny(p, `*?[\`) || strings.EqualFold(p, keyspace.NotifySetting)
+	}
+	if checkSettingPatterns(patterns) != nil || !slices.ContainsFunc(patterns, mayMatch) {
 		return nil
 	}
 	return []contract.Command{systemDBCommand("get", keyspace.NotifySetting)}
@@ -62,7 +66,7 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 			pairs = append(pairs, setting.name, fmt.Sprint(setting.value))
 		}
 	}
-	if len(r.prepared) > 0 {
+	if len(r.prepared) > 0 && anyPatternMatchesSetting(r.args, keyspace.NotifySetting) {
 		pairs = append(pairs, keyspace.NotifySetting, r.prepared[0].Str)
 	}
 	return keyspace.Map(bulkReplies(pairs...)...), nil
