@@ -152,6 +152,7 @@ func (f *worstCaseFixture) reset(c worstCase) {
 // collectionSessions has the commands that build the session keys which are slowest to decode.
 var collectionSessions = map[string]string{
 	"$list": "rpush original ( $i )", "$set": "sadd original ( $i )", "$zset": "zadd original ( $tiny $i )",
+	"$stream": "xadd original 1 ( " + strings.Repeat("$empty ", 100) + ")",
 }
 
 func (f *worstCaseFixture) loadCollectionSessions(word, template string) {
@@ -203,6 +204,7 @@ func (f *worstCaseFixture) operation(db uint32, template string, n int) *fsmpb.O
 var worstCaseConstants = map[string]string{
 	"$1k": randomText(1 << 10), "$64k": strings.Repeat("a", 1<<16-1), "$1m": strings.Repeat("\x55", 1<<20),
 	"$slow1k": shortMatches(1 << 10), "$slow16k": shortMatches(16_000),
+	"$empty": "",
 	"$glob":  "*" + strings.Repeat("a", 60) + "b",
 	"$class": "*[" + strings.Repeat("b-c", 20) + "]",
 	"$tiny":  "7.4109846876186981626485318930233205854758970392148714663837852375101326090531e-324",
@@ -257,7 +259,7 @@ func (f *worstCaseFixture) valueOf(variable string) string {
 		return worstCaseConstants["$1k"] + strconv.Itoa(f.serial)
 	case "$key":
 		return "key" + strconv.Itoa(f.serial%f.keyCount(variable))
-	case "$session", "$cart", "$list", "$set", "$zset":
+	case "$session", "$cart", "$list", "$set", "$zset", "$stream":
 		return "sess" + variable[1:] + strconv.Itoa(f.serial%f.keyCount(variable))
 	case "$new":
 		return "new" + strconv.Itoa(f.serial)

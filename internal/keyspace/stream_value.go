@@ -64,6 +64,11 @@ func cutStreamField(s string) (field, rest string, ok bool) {
 // countStreamFields returns the number of fields and values of an entry, or 0 if it is malformed.
 func countStreamFields(entry string) (n int) {
 	for rest := entry[min(streamIDBytes, len(entry)):]; rest != ""; n++ {
+		// Most lengths have one byte. Without this shortcut, empty fields would take several times their BuildCost.
+		if length := int(rest[0]); length < 0x80 && length < len(rest) {
+			rest = rest[1+length:]
+			continue
+		}
 		var ok bool
 		if _, rest, ok = cutStreamField(rest); !ok {
 			return 0
