@@ -13,6 +13,8 @@ import (
 const (
 	// maxResponseBytes limits each response of a provider.
 	maxResponseBytes = 1 << 20
+	// maxResponseHeaderBytes replaces Go's default of 10 MiB, because short fields take many times their size.
+	maxResponseHeaderBytes = 64 << 10
 	// maxConnections limits the connections to one host of a provider. No kind of request can take those of another.
 	maxConnections = maxRedemptions + maxRevalidations + maxRevocations
 	// responseTTL is how long a response is cached. Any client can send tokens with unknown key IDs, and each would
@@ -56,6 +58,7 @@ func newBoundedTransport(c Config) boundedTransport {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = c.TLS.Clone()
 	transport.MaxConnsPerHost, transport.MaxIdleConnsPerHost = maxConnections, maxRevalidations
+	transport.MaxResponseHeaderBytes = maxResponseHeaderBytes
 	return boundedTransport{transport}
 }
 

@@ -20,6 +20,9 @@ import (
 )
 
 const (
+	// maxResponseHeaderBytes replaces Go's default of 10 MiB, because short fields take many times their size.
+	maxResponseHeaderBytes = 64 << 10
+
 	// requestTimeout is how long a receiver may take for one event.
 	requestTimeout = 10 * time.Second
 	// maxResponseBytes is how much of a response body is read and discarded so that the connection can be reused.
@@ -47,6 +50,7 @@ func signPayload(secrets [][]byte, id, timestamp string, body []byte) string {
 func newHTTPClient(roots *x509.CertPool) *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	transport.MaxResponseHeaderBytes = maxResponseHeaderBytes
 	return &http.Client{
 		Transport: transport, Timeout: requestTimeout,
 		// Never follow a redirect away from the configured receiver.
