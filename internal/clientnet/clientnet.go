@@ -1,4 +1,5 @@
-// Package clientnet maps a client's address to the networks by which logins, sessions and connections are limited.
+// Package clientnet maps a client's address to the networks by which logins, sessions and connections are limited. An
+// address in ::ffff:0:0/96 or 64:ff9b::/96 counts as the IPv4 address that it contains.
 package clientnet
 
 import (
@@ -33,8 +34,21 @@ func Allocation(a netip.Addr) netip.Addr {
 	return maskAddr(a, allocationPrefixBits6, allocationPrefixBits4)
 }
 
+// translatedIPv4 is the well-known prefix of IPv4/IPv6 translators (RFC 6052, section 2.1). Behind one, all IPv4 clients
+// would otherwise be one caller.
+var translatedIPv4 = netip.MustParsePrefix("64:ff9b::/96")
+
+// unmap is [netip.Addr.Unmap] that also undoes a translation.
+func unmap(a netip.Addr) netip.Addr {
+	if translatedIPv4.Contains(a) {
+		bytes := a.As16()
+		return netip.AddrFrom4([4]byte(bytes[12:]))
+	}
+	return a.Unmap()
+}
+
 func maskAddr(a netip.Addr, bits6, bits4 int) netip.Addr {
-	a = a.Unmap().WithZone("")
+	a = unmap(a.WithZone(""))
 	if !a.IsValid() {
 		return a
 	}

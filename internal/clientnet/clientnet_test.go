@@ -11,6 +11,7 @@ func TestNetwork(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]string{
 		"192.0.2.7": "192.0.2.7", "::ffff:192.0.2.7": "192.0.2.7",
+		"64:ff9b::192.0.2.7": "192.0.2.7", "64:ff9b::1:192.0.2.7": "64:ff9b::",
 		"2001:db8::1": "2001:db8::", "2001:db8:0:0:ffff::": "2001:db8::", "2001:db8:0:1::1": "2001:db8:0:1::",
 		"fe80::1%eth0": "fe80::",
 		"::1":          "::", "0.0.0.0": "0.0.0.0",
@@ -28,7 +29,8 @@ func TestSubnet(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]string{
 		"192.0.2.7": "192.0.2.0", "::ffff:192.0.2.7": "192.0.2.0", "192.0.3.7": "192.0.3.0",
-		"2001:db8::1": "2001:db8::", "2001:db8:0:ffff::1": "2001:db8::", "2001:db8:1::1": "2001:db8:1::",
+		"64:ff9b::192.0.2.7": "192.0.2.0",
+		"2001:db8::1":        "2001:db8::", "2001:db8:0:ffff::1": "2001:db8::", "2001:db8:1::1": "2001:db8:1::",
 		"fe80::1%eth0": "fe80::",
 	} {
 		if got := clientnet.Subnet(netip.MustParseAddr(address)); got != netip.MustParseAddr(want) {
