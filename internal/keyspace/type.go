@@ -26,6 +26,7 @@ type typeRow struct {
 	paired    bool // see Type.Paired
 	blocking  bool // see Type.Blocking
 	buildCost Work // of each element; see BuildCost
+	parseCost Work // of each byte, if elements have a structure of their own
 	// appendElements adds at least one element, or whole pairs, to v, which is nil or has this type.
 	appendElements func(v Value, elements []string) (Value, error)
 }
@@ -40,7 +41,9 @@ var typeTable = [...]typeRow{
 		name: "zset", class: ClassSortedSet, paired: true, blocking: true, buildCost: 1000,
 		appendElements: appendToSortedSet,
 	},
-	TypeStream: {name: "stream", class: ClassStream, blocking: true, buildCost: 200, appendElements: appendToStream},
+	TypeStream: {
+		name: "stream", class: ClassStream, blocking: true, buildCost: 200, parseCost: 4, appendElements: appendToStream,
+	},
 }
 
 func (t Type) row() typeRow {

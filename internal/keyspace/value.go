@@ -62,7 +62,7 @@ func BuildCost(t Type, n, bytes int) Work {
 	if t == TypeString {
 		return 0
 	}
-	return Work(n)*t.row().buildCost + Work(bytes)*nameByteCost
+	return Work(n)*t.row().buildCost + Work(bytes)*(nameByteCost+t.row().parseCost)
 }
 
 func appendElements(v Value, t Type, elements []string) (Value, error) {
