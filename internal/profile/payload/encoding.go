@@ -1,12 +1,9 @@
 package payload
 
 import (
-	"compress/gzip"
-	"compress/zlib"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 )
 
@@ -97,30 +94,6 @@ func decodeBase64(s *inputCursor) any {
 		s.markDecodingFailed()
 	}
 	return string(plain)
-}
-
-func decodeZlib(s *inputCursor) any {
-	return s.inflate(zlib.NewReader(strings.NewReader(s.takeRest())))
-}
-
-func decodeGzip(s *inputCursor) any {
-	return s.inflate(gzip.NewReader(strings.NewReader(s.takeRest())))
-}
-
-func (r *Reader) inflate(in io.Reader, err error) any {
-	if err != nil {
-		return UnreadableValue{}
-	}
-	var out strings.Builder
-	const windowBytes, copies = 48 << 10, 2 // the decompressor's state; out holds two buffers while it grows
-	limit := min(maxInflatedBytes-r.inflated, r.budget.Remaining()/copies)
-	_, err = io.CopyBuffer(&out, io.LimitReader(in, int64(limit+1)), make([]byte, 4096))
-	r.inflated += out.Len()
-	if !r.budget.charge(windowBytes+copies*out.Len()) || err != nil || r.inflated > maxInflatedBytes {
-		return UnreadableValue{}
-	}
-	r.work += workPerByte * out.Len()
-	return out.String()
 }
 
 // decodeDjangoSigned reads "base64:time:signature". A leading dot means zlib (django.core.signing.dumps).
