@@ -176,7 +176,8 @@ func (r *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 		if !ok {
 			abortCompile(e.Line(), fmt.Sprintf("malformed number near '%.80s'", e.Value))
 		}
-		e.Value = strconv.FormatFloat(n, 'g', -1, 64)
+		// The compiler may parse a literal many times, and only the hexadecimal form is quick for every value.
+		e.Value = strconv.FormatFloat(n, 'x', -1, 64)
 	case *ast.AttrGetExpr:
 		e.Object, e.Key = r.rewriteExpr(e.Object), r.rewriteExpr(e.Key)
 	case *ast.FuncCallExpr:
