@@ -121,3 +121,15 @@ func ShrinkOwnerBacklog(k contract.Keyspace, bytes int, logger *slog.Logger) {
 	backlog.free = bytes
 	backlog.logger = logger
 }
+
+// InspectStoredKey decodes a key of database 0 as a reclassification does.
+func InspectStoredKey(k contract.Keyspace, name string) error {
+	app := k.(*connKeyspace)
+	s := app.service
+	c, err := s.classifierOf(s.fsm.AppSettings(app.name))
+	if err != nil {
+		return err
+	}
+	_, _, err = s.inspectStoredKey(c, s.fsm.KeyInfo(app.name, 0, name))
+	return err
+}

@@ -66,6 +66,24 @@ func TestProcessors_AreSharedByAllLongComputationsOfOneApplication(t *testing.T)
 	})
 }
 
+func TestProcessors_LimitReclassification(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		shop := openWithLargeSet(t, s, "shop")
+		if err := execCommand(t, shop, "set", djangoKey, djangoSession(100_000)); err != nil {
+			t.Fatal(err)
+		}
+		if err := kv.InspectStoredKey(shop, djangoKey); err != nil {
+			t.Fatal(err)
+		}
+		kv.HoldProcessors(t, shop, 0)
+		if err := kv.InspectStoredKey(shop, djangoKey); session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("without a free processor: got %v, want overloaded", err)
+		}
+	})
+}
+
 func TestProcessors_ScriptDecodesOnItsOwnProcessor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -18,6 +18,9 @@ import (
 // retried, for example after the memory quota was full.
 const reclassifyBackoff = 10 * time.Second
 
+// maxDecodeAttempts bounds the attempts to decode one key in a pass.
+const maxDecodeAttempts = 5
+
 // startKeyReclassification runs reclassify in the background, unless it is already running. It returns a channel that
 // is closed when the run ends, or nil if the last run ended less than reclassifyBackoff ago.
 func (s *Service) startKeyReclassification(c *sessionKeyClassifier) <-chan struct{} {
@@ -74,9 +77,9 @@ func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
 		err, batch = s.submitReclassificationBatch(c.settings.Name, batch, &incomplete), nil
 	}
 	s.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
-		if p := c.DetectProfile(k.Name, profile.ContentFromValue(k.Value)); p != nil {
-			detected = p.Name
-		} else if op := c.operationToReclassifyKey(k); op != nil {
+		var op *fsmpb.Operation
+		detected, op, err = s.inspectStoredKey(c, k)
+		if op != nil {
 			tx := &fsmpb.Transaction{Operations: []*fsmpb.Operation{op}, Generation: c.settings.Generation}
 			tx.Seed, err = s.newRandomSeed()
 			if batch = append(batch, tx); len(batch) == maxBatchTransactions && err == nil {
@@ -95,9 +98,48 @@ func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
 	return s.submitFrameworkClassification(context.Background(), c.settings, detected)
 }
 
+// inspectStoredKey returns the name of the profile that a key reveals, or else operationToReclassifyKey.
+func (s *Service) inspectStoredKey(
+	c *sessionKeyClassifier, k fsm.KeyInfo,
+) (detected string, op *fsmpb.Operation, err error) {
+	var p *profile.Profile
+	detect := func(content profile.RedisKeyContent) { p = c.DetectProfile(k.Name, content) }
+	if err := s.decodeStoredValue(c.settings.Name, k.Value, detect); err != nil {
+		return "", nil, err
+	}
+	if p != nil {
+		return p.Name, nil, nil
+	}
+	reclassify := func(content profile.RedisKeyContent) { op = c.operationToReclassifyKey(k, content) }
+	if err := s.decodeStoredValue(c.settings.Name, k.Value, reclassify); err != nil {
+		return "", nil, err
+	}
+	return "", op, nil
+}
+
+// decodeStoredValue is valueDecoder.decode without a request. It retries while the application's slots are overloaded,
+// or a busy application would restart every pass. A value that is too complex counts as unreadable.
+func (s *Service) decodeStoredValue(application string, v keyspace.Value, read func(profile.RedisKeyContent)) error {
+	for attempt := 1; ; attempt++ {
+		ctx, cancel := s.core.WithTimeout(context.Background())
+		decoder := s.newValueDecoder(ctx, application)
+		err := decoder.decode(profile.ContentFromValue(v), read)
+		cancel()
+		switch {
+		case err == nil || errors.Is(err, errValueTooComplex):
+			return nil
+		case attempt == maxDecodeAttempts:
+			return err
+		}
+		time.Sleep(ownerRetryDelay)
+	}
+}
+
 // operationToReclassifyKey returns the operation that updates a key's session status and owner for the current profile,
 // or nil if nothing changes. A session never becomes a plain key, so that it can still be revoked.
-func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Operation {
+func (c *sessionKeyClassifier) operationToReclassifyKey(
+	k fsm.KeyInfo, content profile.RedisKeyContent,
+) *fsmpb.Operation {
 	if k.IsSession && c.Profile() == nil && c.settings.UserField != session.NoUserField {
 		return nil // keep the session's owner until the application has a profile again
 	}
@@ -106,7 +148,7 @@ func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Op
 			return nil
 		}
 	}
-	hint := c.ownerHint(c.ExtractOwner(profile.ContentFromValue(k.Value)))
+	hint := c.ownerHint(c.ExtractOwner(content))
 	if k.IsSession && hasOwner(k, hint) {
 		return nil
 	}
