@@ -79,6 +79,7 @@ func TestBlockingPop_TimesOutWithoutWriting(t *testing.T) {
 		t.Errorf("returned after %v and %d log entries", elapsed, entries)
 	}
 	w.play("[null array]", "MULTI", "BLPOP q 0", "EXEC")
+	w.play("null array", "BLPOP q 1e-400")
 }
 
 // Command.Timeout is not metered. The test is not parallel, because it changes the command table.

@@ -81,6 +81,8 @@ func parseTimeout(arg string) (time.Duration, error) {
 		return 0, errTimeoutRange
 	case millis < 0:
 		return 0, errNegativeTimeout
+	case millis == 0 && seconds.Sign() > 0: // too small for a float64
+		return time.Millisecond, nil
 	}
 	return time.Duration(min(millis, maxTimeoutMillis)) * time.Millisecond, nil
 }
