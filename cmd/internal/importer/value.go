@@ -142,6 +142,9 @@ func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
 	case *goredis.ZSliceCmd:
 		for _, z := range c.Val() {
 			member, _ := z.Member.(string)
+			if z.Score == 0 {
+				z.Score = 0 // Hydrastore stores no negative zero, and the digests must agree
+			}
 			elements = append(elements, member, keyspace.ScoreElement(z.Score))
 		}
 	}
