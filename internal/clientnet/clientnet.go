@@ -34,8 +34,8 @@ func Allocation(a netip.Addr) netip.Addr {
 	return maskAddr(a, allocationPrefixBits6, allocationPrefixBits4)
 }
 
-// translatedIPv4 is the well-known prefix of IPv4/IPv6 translators (RFC 6052, section 2.1). Behind one, all IPv4 clients
-// would otherwise be one caller.
+// translatedIPv4 is the well-known prefix of IPv4/IPv6 translators (RFC 6052, section 2.1). Behind one, all IPv4
+// clients would otherwise be one caller.
 var translatedIPv4 = netip.MustParsePrefix("64:ff9b::/96")
 
 // unmap is [netip.Addr.Unmap] that also undoes a translation.

@@ -35,8 +35,8 @@ func (s *Service) newValueDecoder(ctx context.Context, application string) value
 }
 
 // decode calls read with content, within the request's allowance. If that does not suffice, it waits for a slot for
-// large values and calls read again, so that waiting requests hold no decoded objects. Errors: errValueTooComplex, after
-// which read has seen unreadable content, and CodeOverloaded, after which the caller must discard its results.
+// large values and calls read again, so that waiting requests hold no decoded objects. Errors: errValueTooComplex,
+// after which read has seen unreadable content, and CodeOverloaded, after which the caller must discard its results.
 func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile.RedisKeyContent)) error {
 	if complete, err := d.decodeWithinAllowance(content, read); complete || err != nil {
 		return err
