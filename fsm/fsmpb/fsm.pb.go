@@ -529,7 +529,7 @@ const (
 	RecheckUser_OUTCOME_UNSPECIFIED RecheckUser_Outcome = 0
 	RecheckUser_OUTCOME_CONFIRMED   RecheckUser_Outcome = 1 // they get the claims, and lose other roles; those under a lost policy end
 	RecheckUser_OUTCOME_REFUSED     RecheckUser_Outcome = 2 // the user is deleted or disabled: sessions end, and site keys are suspended
-	RecheckUser_OUTCOME_NOT_ALLOWED RecheckUser_Outcome = 3 // the user is in no allowed group: the same
+	RecheckUser_OUTCOME_NOT_ALLOWED RecheckUser_Outcome = 3 // the user is in no allowed group, or too large to read: the same
 	RecheckUser_OUTCOME_UNKNOWN     RecheckUser_Outcome = 4 // they are unconfirmed, and keep their expiry
 )
 

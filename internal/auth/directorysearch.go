@@ -18,7 +18,8 @@ import (
 const maxGroups = 1000
 
 func errTooManyGroups() error {
-	return session.TooLarge("groups", "the user is in more than %d directory groups; remove it from some", maxGroups)
+	return &session.Error{Code: session.CodeTooLarge, Field: "groups", Err: errIncompleteLookup,
+		Message: fmt.Sprintf("the user is in more than %d directory groups; remove it from some", maxGroups)}
 }
 
 // entryAttributes returns the attributes to read from a user's entry.

@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"errors"
+	"fmt"
 	"net"
 	"sync/atomic"
 
@@ -12,9 +14,13 @@ import (
 // size.
 const maxLookupBytes = 512 << 10
 
+// errIncompleteLookup means that a limit has hidden whether a user is enabled and allowed.
+var errIncompleteLookup = errors.New("the lookup is incomplete")
+
 func errLookupTooLarge() error {
-	return session.Errorf(session.CodeTooLarge, "the user's entry and groups in the directory exceed %d KiB; remove "+
-		"values of the e-mail attribute, or groups", maxLookupBytes>>10)
+	return &session.Error{Code: session.CodeTooLarge, Err: errIncompleteLookup,
+		Message: fmt.Sprintf("the user's entry and groups in the directory exceed %d KiB; remove values of the e-mail "+
+			"attribute, or groups", maxLookupBytes>>10)}
 }
 
 // limitedConn fails its reads after maxLookupBytes. It is safe for concurrent use.

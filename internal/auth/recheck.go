@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
-
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Rechecker is an Authenticator that can confirm a user without the password.
@@ -18,8 +16,8 @@ type Rechecker interface {
 	// RecheckInterval returns how often users are rechecked; 0 = never, and Recheck must not be called.
 	RecheckInterval() time.Duration
 	// Recheck returns what Authenticate would grant now. It returns ErrRejected if the user is unknown or disabled, and
-	// ErrNotAllowed, which wraps session.CodeTooLarge if the user's entry or groups exceed a limit. Any other error means
-	// that the outcome is unknown.
+	// ErrNotAllowed, which wraps session.CodeTooLarge if the user's entry or groups are too large to read. Any other
+	// error means that the outcome is unknown.
 	Recheck(ctx context.Context, user string) (GrantedPermissions, error)
 }
 
@@ -36,7 +34,7 @@ func (d *Directory) RecheckInterval() time.Duration {
 // Recheck implements Rechecker.
 func (d *Directory) Recheck(ctx context.Context, user string) (GrantedPermissions, error) {
 	granted, err := d.lookUp(ctx, user, d.searchWithAccount)
-	if session.CodeOf(err) == session.CodeTooLarge {
+	if errors.Is(err, errIncompleteLookup) {
 		// With an unknown outcome, a user who enlarges its own entry would keep its sessions after it is disabled.
 		return GrantedPermissions{}, fmt.Errorf("%w: %w", ErrNotAllowed, err)
 	}

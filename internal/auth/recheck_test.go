@@ -2,6 +2,7 @@ package auth_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -109,10 +110,11 @@ func TestDirectory_RecheckRefusesUsersAboveLimits(t *testing.T) {
 		result            uint16
 		want              string
 	}{
-		"at the limit":        {1000, 10, ldap.LDAPResultSuccess, "confirmed"},
-		"too many groups":     {1000, 10, ldap.LDAPResultSizeLimitExceeded, "not allowed"},
-		"too many bytes":      {10, 60_000, ldap.LDAPResultSuccess, "not allowed"},
-		"limit of the server": {2, 10, ldap.LDAPResultSizeLimitExceeded, "unknown"},
+		"at the limit":         {1000, 10, ldap.LDAPResultSuccess, "confirmed"},
+		"too many groups":      {1000, 10, ldap.LDAPResultSizeLimitExceeded, "not allowed"},
+		"too many bytes":       {10, 60_000, ldap.LDAPResultSuccess, "not allowed"},
+		"too many site groups": {100, 30, ldap.LDAPResultSuccess, "unknown"},
+		"limit of the server":  {2, 10, ldap.LDAPResultSizeLimitExceeded, "unknown"},
 	} {
 		groupName := strings.Repeat("g", tc.nameBytes)
 		c := recheckedDomain(t, func(request string) [][]byte {
@@ -120,10 +122,14 @@ func TestDirectory_RecheckRefusesUsersAboveLimits(t *testing.T) {
 				user := entry("cn=Ada,"+slapdtest.BaseDN, map[string]string{"sAMAccountName": "ada"})
 				return [][]byte{user, ldapResult(searchDone, 0)}
 			}
-			groups := slices.Repeat([][]byte{entry("cn="+groupName+","+slapdtest.BaseDN, nil)}, tc.groups)
+			var groups [][]byte
+			for i := range tc.groups {
+				groups = append(groups, entry(fmt.Sprintf("cn=%s%d,ou=%d,%s", groupName, i%100, i, slapdtest.BaseDN), nil))
+			}
 			return append(groups, ldapResult(searchDone, tc.result))
 		})
-		c.NestedGroups, c.AllowedGroups = true, []string{groupName}
+		c.NestedGroups, c.AllowedGroups = true, []string{groupName + "0"}
+		c.SiteGroups = []string{"*"}
 		if _, err := newDirectory(t, c).Recheck(t.Context(), `corp\ada`); recheckOutcome(err) != tc.want {
 			t.Errorf("%s: got %v, want %s", name, err, tc.want)
 		}
