@@ -143,6 +143,18 @@ func (c *SessionKeyClassifier) ExtractOwner(content RedisKeyContent) SessionOwne
 	return owner
 }
 
+// MayDetectProfile reports whether DetectProfile may parse the content of a key.
+func (c *SessionKeyClassifier) MayDetectProfile(name string) bool {
+	if c.candidates == nil {
+		return false
+	}
+	if _, ok := builtin().keys.match(name); ok {
+		return true
+	}
+	_, ok := c.own.match(name)
+	return ok
+}
+
 // DetectProfile returns the built-in profile of the framework that wrote a key. It returns nil if the framework is
 // uncertain, the classifier already has a profile, or Options.UserField is None. It parses the content only if the name
 // matches a profile.
@@ -151,10 +163,7 @@ func (c *SessionKeyClassifier) DetectProfile(name string, content RedisKeyConten
 		_, ok := all.match(name)
 		return ok
 	}
-	if c.candidates == nil {
-		return nil
-	}
-	if !matches(builtin().keys) && !matches(c.own) {
+	if !c.MayDetectProfile(name) {
 		return nil
 	}
 	content = content.withDefaultBudget()

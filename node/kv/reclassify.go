@@ -102,13 +102,18 @@ func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
 func (s *Service) inspectStoredKey(
 	c *sessionKeyClassifier, k fsm.KeyInfo,
 ) (detected string, op *fsmpb.Operation, err error) {
-	var p *profile.Profile
-	detect := func(content profile.RedisKeyContent) { p = c.DetectProfile(k.Name, content) }
-	if err := s.decodeStoredValue(c.settings.Name, k.Value, detect); err != nil {
-		return "", nil, err
+	if c.MayDetectProfile(k.Name) {
+		var p *profile.Profile
+		detect := func(content profile.RedisKeyContent) { p = c.DetectProfile(k.Name, content) }
+		if err := s.decodeStoredValue(c.settings.Name, k.Value, detect); err != nil {
+			return "", nil, err
+		}
+		if p != nil {
+			return p.Name, nil, nil
+		}
 	}
-	if p != nil {
-		return p.Name, nil, nil
+	if !c.mayReclassify(k) {
+		return "", nil, nil
 	}
 	reclassify := func(content profile.RedisKeyContent) { op = c.operationToReclassifyKey(k, content) }
 	if err := s.decodeStoredValue(c.settings.Name, k.Value, reclassify); err != nil {
@@ -135,19 +140,20 @@ func (s *Service) decodeStoredValue(application string, v keyspace.Value, read f
 	}
 }
 
+// mayReclassify reports whether the value of a key decides its session status or its owner.
+func (c *sessionKeyClassifier) mayReclassify(k fsm.KeyInfo) bool {
+	if k.IsSession { // it keeps its owner until the application has a profile again
+		return c.Profile() != nil || c.settings.UserField == session.NoUserField
+	}
+	_, matches := c.MatchSessionKey(k.Name)
+	return matches && k.Value.Size() <= 2*contract.MaxApplicationValueBytes
+}
+
 // operationToReclassifyKey returns the operation that updates a key's session status and owner for the current profile,
 // or nil if nothing changes. A session never becomes a plain key, so that it can still be revoked.
 func (c *sessionKeyClassifier) operationToReclassifyKey(
 	k fsm.KeyInfo, content profile.RedisKeyContent,
 ) *fsmpb.Operation {
-	if k.IsSession && c.Profile() == nil && c.settings.UserField != session.NoUserField {
-		return nil // keep the session's owner until the application has a profile again
-	}
-	if !k.IsSession {
-		if _, matches := c.MatchSessionKey(k.Name); !matches || k.Value.Size() > 2*contract.MaxApplicationValueBytes {
-			return nil
-		}
-	}
 	hint := c.ownerHint(c.ExtractOwner(content))
 	if k.IsSession && hasOwner(k, hint) {
 		return nil

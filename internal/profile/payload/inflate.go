@@ -14,7 +14,9 @@ import (
 // What decompression is charged, in bytes of a Budget. Each block can have its own Huffman tables, so neither input nor
 // output bounds the time. No reader for zlib or gzip reports blocks, so this file checks their framing.
 const (
-	windowBytes = 48 << 10 // the decompressor's state, and its first freeBlocks
+	// windowBytes stands for the decompressor's state and its first freeBlocks. The state can take a few times as much,
+	// but only one is in use at a time.
+	windowBytes = 48 << 10
 	freeBlocks  = 2
 	blockBytes  = 8 << 10
 	// outputCopies is the number of buffers while the output grows.
