@@ -120,7 +120,7 @@ func (s *Sessions) OnApply(a *fsm.ApplyResult) {
 	for _, ended := range a.Ended {
 		if ended.Cause == fsm.CauseQuota {
 			s.quotaLog.Log(s.logger, slog.LevelWarn, "evicted",
-				"evicted the oldest sessions of a user at its memory quota", slog.String("user", ended.User),
+				"evicted sessions of a user at its memory quota", slog.String("user", ended.User),
 				slog.Time("evicted_at", a.WallOffset.Time(a.ClockMS))) // a restart replays old entries
 		}
 	}
