@@ -61,8 +61,8 @@ func TestLogin_ForgedCodesAreThrottledAtTheirSource(t *testing.T) {
 	f.browserAt("10.0.0.9").logIn()
 }
 
+// The test is not parallel, because another test's provider could take the closed port.
 func TestLogin_OutageThrottlesNobody(t *testing.T) {
-	t.Parallel()
 	respondWith := func(status int) func(*fixture) {
 		return func(f *fixture) { f.setResponse("/token", idptest.Response{Status: status}) }
 	}
@@ -75,7 +75,6 @@ func TestLogin_OutageThrottlesNobody(t *testing.T) {
 		"status 500 is no outage": {respondWith(http.StatusInternalServerError), http.StatusTooManyRequests},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			f := newFixtureWithStoppedClock(t)
 			f.browser().logIn()
 			tc.fail(f)
