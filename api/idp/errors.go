@@ -23,7 +23,7 @@ var (
 		"the client's grant types")
 	// errNoResponse means that a request was sent, and timed out or lost its connection.
 	errNoResponse = errors.New("no response")
-	// errProviderDown means that the provider has not worked on an authorization code.
+	// errProviderDown means that the provider has not processed an authorization code.
 	errProviderDown = errors.New("the provider is down")
 )
 

@@ -34,7 +34,7 @@ func checkSettingPatterns(patterns []string) error {
 	return nil
 }
 
-// keyspaceCommandsForConfigGet matches no pattern, because it runs outside the application's slots.
+// keyspaceCommandsForConfigGet does no glob matching, because it runs outside the application's slots.
 func keyspaceCommandsForConfigGet(patterns []string) []contract.Command {
 	mayMatch := func(p string) bool {
 		return strings.ContainsAny(p, `*?[\`) || strings.EqualFold(p, keyspace.NotifySetting)
