@@ -125,7 +125,7 @@ func (d decodedSession) satisfies(c fieldPathCondition) bool {
 			return true
 		}
 		text, ok := value.(string)
-		return ok && keyspace.Match(c.glob, text)
+		return ok && d.content.budget.Match(c.glob, text)
 	})
 }
 
@@ -157,8 +157,11 @@ func (d decodedSession) owner() SessionOwner {
 
 // modifiesRootFieldOf reports whether a partial write sets or deletes the field at which a path starts.
 func (d decodedSession) modifiesRootFieldOf(path payload.Path) bool {
-	return len(path) > 0 &&
-		(slices.ContainsFunc(d.content.deleted, path[0].Matches) || len(d.reader.Find(d.root, path[:1])) > 0)
+	if len(path) == 0 {
+		return false
+	}
+	isRootField := func(name string) bool { return d.reader.Matches(path[0], name) }
+	return slices.ContainsFunc(d.content.deleted, isRootField) || len(d.reader.Find(d.root, path[:1])) > 0
 }
 
 func (d decodedSession) ownerFromUserField(value any) SessionOwner {

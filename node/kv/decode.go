@@ -13,7 +13,7 @@ import (
 const maxLargeDecodes = 2
 
 const errValueTooComplex keyspace.Error = keyspace.CodeTooLarge +
-	" decoding the session value needs more than 32 MiB; store less in the session"
+	" decoding the session value takes too much memory or time; store less, or compress it in fewer blocks"
 
 // valueDecoder bounds the decoding of session values for one request. A few compressed bytes can stand for millions of
 // objects, so the size of a request says nothing about this cost. It is not safe for concurrent use.

@@ -1,14 +1,27 @@
 package payload
 
-import "context"
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
 
 // What decoding is charged, in bytes. TestOwner_StaysWithinBudget compares the charges with the allocations.
 const (
 	valueBytes  = 64  // a decoded value, with its entry in a stack or a table of back-references
 	memberBytes = 128 // a member that the filter keeps
 	levelBytes  = 384 // the stack frames of one level of nesting
-	// workPerCharge is how many bytes of input are scanned for the charge of one byte, so that a budget also bounds time.
-	workPerCharge = 4
+)
+
+// What time is charged, so that a budget also bounds it. BenchmarkSlowValues compares these charges with the time:
+// 5 to 18 ns for each byte on a slow virtual machine.
+const (
+	timePerByte   = 4 * time.Nanosecond
+	workPerCharge = 4 // bytes of input that are scanned for the charge of one byte
+	visitBytes    = 6 // a member, even if the filter drops it
+	tokenBytes    = 2 // a MessagePack value that is skipped
 )
 
 // pollBytes is how much is charged between two checks of the context: about a millisecond of work.
@@ -45,4 +58,25 @@ func (b *Budget) charge(bytes int) bool {
 		}
 	}
 	return b.remaining >= 0
+}
+
+// Match is [keyspace.Match] that is charged to b. It reports false once b is exhausted.
+func (b *Budget) Match(glob, text string) bool {
+	if b.Exhausted() {
+		return false
+	}
+	matches, err := keyspace.MatchMetered(budgetMeter{b}, glob, text)
+	return matches && err == nil
+}
+
+var errExhausted = errors.New("the budget is exhausted")
+
+// budgetMeter implements keyspace.Meter.
+type budgetMeter struct{ budget *Budget }
+
+func (m budgetMeter) Charge(work keyspace.Work) error {
+	if !m.budget.charge(int(work.Duration() / timePerByte)) {
+		return errExhausted
+	}
+	return nil
 }

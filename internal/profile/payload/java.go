@@ -182,7 +182,7 @@ func (r *javaReader) readFields(class *javaClass, o *object, depth int) {
 		for _, field := range class.fields {
 			next, isObject := r.peek(), field.kind == 'L' || field.kind == '['
 			endOfFields := next == javaBlock || next == javaLongBlock || next == javaEnd
-			if r.failed || (isObject && endOfFields) {
+			if !r.charge(visitBytes) || (isObject && endOfFields) {
 				break // writeObject has not called defaultWriteObject
 			}
 			r.putMember(o, field.name, r.readField(field.kind, depth))

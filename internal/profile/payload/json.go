@@ -31,8 +31,8 @@ func (r *Reader) addUndecodedMember(o *object, name any, raw string, decode deco
 		name = strconv.Itoa(int(o.elements))
 		o.elements++
 	}
-	if text, ok := name.(string); ok && r.filter.allows(text) {
-		r.putMember(o, name, lazyValue(func() any { return r.runDecoders(raw, decode) }))
+	if text, ok := name.(string); ok && r.keeps(text) {
+		r.addMember(o, text, lazyValue(func() any { return r.runDecoders(raw, decode) }))
 	}
 }
 
@@ -41,12 +41,13 @@ func jsonMembers(s *inputCursor) iter.Seq2[any, string] {
 	return func(yield func(any, string) bool) {
 		end := s.takeByte() + 2 // in ASCII, for both kinds of brackets
 		s.rest = strings.TrimLeft(s.rest, jsonSpace)
-		for first := true; !s.failed && !s.budget.Exhausted() && s.peek() != end; first = false {
+		for first := true; s.peek() != end && s.charge(visitBytes); first = false {
 			if !first {
 				s.expect(",")
 			}
 			var name any
 			if end == '}' {
+				s.charge(2 * visitBytes) // for unquoting and filtering
 				name = parseJSONScalar(takeRawJSON(s))
 				s.expect(":")
 			}

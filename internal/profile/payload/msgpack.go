@@ -29,9 +29,10 @@ func decodeMsgpack(s *inputCursor) any {
 
 func decodeMsgpackContainer(s *inputCursor, childCount uint64, isMap bool) any {
 	o := &object{}
-	for ; childCount > 0 && !s.failed; childCount-- {
+	for ; childCount > 0 && s.charge(tokenBytes); childCount-- {
 		var name any
 		if isMap {
+			s.charge(2 * visitBytes) // for decoding and filtering the name
 			childCount--
 			name = UnreadableValue{}
 			raw := takeRawMsgpack(s)
@@ -47,7 +48,7 @@ func decodeMsgpackContainer(s *inputCursor, childCount uint64, isMap bool) any {
 // takeRawMsgpack consumes and returns one undecoded MessagePack value. It does not recurse, so it has no depth limit.
 func takeRawMsgpack(s *inputCursor) string {
 	start := s.rest
-	for pending := uint64(1); pending > 0 && !s.failed; pending-- {
+	for pending := uint64(1); pending > 0 && s.charge(tokenBytes); pending-- {
 		_, _, parts := readMsgpackToken(s)
 		pending += parts
 	}

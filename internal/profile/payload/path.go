@@ -39,15 +39,15 @@ func ParsePath(text string) (Path, error) {
 	return path, nil
 }
 
-// Matches reports whether the step selects a member's name.
+// Matches reports whether the step selects a name from a profile. Use [Reader.Matches] for a client's.
 func (s PathStep) Matches(name string) bool {
-	return slices.ContainsFunc(s.Names, func(glob string) bool { return matchGlob(glob, name) })
+	return slices.ContainsFunc(s.Names, func(glob string) bool { return matchGlob(keyspace.Match, glob, name) })
 }
 
 func isGlob(name string) bool { return strings.ContainsAny(name, "*?") }
 
-func matchGlob(glob, name string) bool {
-	return glob == name || (isGlob(glob) && keyspace.Match(glob, name))
+func matchGlob(match func(glob, name string) bool, glob, name string) bool {
+	return glob == name || (isGlob(glob) && match(glob, name))
 }
 
 // MemberFilter is the set of member names that a Reader keeps. It is immutable.
@@ -72,5 +72,3 @@ func NewMemberFilter(paths ...Path) *MemberFilter {
 	}
 	return f
 }
-
-func (f *MemberFilter) allows(name string) bool { return f.names[name] || f.globs.Matches(name) }

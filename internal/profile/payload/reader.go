@@ -90,6 +90,9 @@ func (r *Reader) DecodeHash(elements iter.Seq[string]) any {
 	o := &object{}
 	field, isValue := "", false
 	for element := range elements {
+		if !r.budget.charge(visitBytes) {
+			return UnreadableValue{}
+		}
 		r.work += workPerByte * len(element)
 		if isValue {
 			r.putMember(o, field, element)
@@ -127,7 +130,7 @@ func (r *Reader) Find(value any, path Path) []any {
 func (r *Reader) matchingMembers(o *object, glob string) []*member {
 	var all []*member
 	for m := o.last; m != nil && r.spendDecodingBudget(1+len(m.name)); m = m.previous {
-		if matchGlob(glob, m.name) {
+		if matchGlob(r.budget.Match, glob, m.name) {
 			all = append(all, m)
 		}
 	}
@@ -160,10 +163,25 @@ func (r *Reader) spendDecodingBudget(work int) bool {
 // putMember sets a member of o, unless its name is not a string or no path can select it.
 func (r *Reader) putMember(o *object, name, value any) {
 	o.nonEmpty = true
-	text, ok := name.(string)
-	if ok && len(text) <= maxNameBytes && r.filter.allows(text) && r.budget.charge(memberBytes) {
-		o.last = &member{text, value, o.last}
+	if text, ok := name.(string); ok && r.keeps(text) {
+		r.addMember(o, text, value)
 	}
+}
+
+func (r *Reader) addMember(o *object, name string, value any) {
+	if r.budget.charge(memberBytes) {
+		o.last = &member{name, value, o.last}
+	}
+}
+
+// keeps reports whether a member's name passes the filter.
+func (r *Reader) keeps(name string) bool {
+	return len(name) <= maxNameBytes && (r.filter.names[name] || r.Matches(r.filter.globs, name))
+}
+
+// Matches is [PathStep.Matches] within the budget.
+func (r *Reader) Matches(step PathStep, name string) bool {
+	return slices.ContainsFunc(step.Names, func(glob string) bool { return matchGlob(r.budget.Match, glob, name) })
 }
 
 // maxNameBytes bounds the names that a path can select.

@@ -14,6 +14,14 @@ func (c *inputCursor) markDecodingFailed() {
 	c.rest, c.failed = "", true
 }
 
+// charge reports whether decoding may continue.
+func (c *inputCursor) charge(bytes int) bool {
+	if !c.budget.charge(bytes) {
+		c.markDecodingFailed()
+	}
+	return !c.failed
+}
+
 // enforceDecodingLimits charges one value to the work limit and the budget, and checks the nesting depth. It reports
 // whether decoding may continue.
 func (c *inputCursor) enforceDecodingLimits(depth int) bool {
