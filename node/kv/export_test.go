@@ -130,6 +130,20 @@ func InspectStoredKey(k contract.Keyspace, name string) error {
 	if err != nil {
 		return err
 	}
-	_, _, err = s.inspectStoredKey(c, s.fsm.KeyInfo(app.name, 0, name))
+	_, _, err = s.inspectStoredKey(context.Background(), c, s.fsm.KeyInfo(app.name, 0, name))
 	return err
 }
+
+// StartReclassification starts a pass over the keys of k's application. done is nil if none has started.
+func StartReclassification(t *testing.T, k contract.Keyspace) (done <-chan struct{}) {
+	app := k.(*connKeyspace)
+	settings := app.service.fsm.AppSettings(app.name)
+	compiled, err := CompileProfile(settings.Application)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return app.service.startKeyReclassification(&sessionKeyClassifier{SessionKeyClassifier: compiled, settings: settings})
+}
+
+// CloseService closes the Service of k's node.
+func CloseService(k contract.Keyspace) { k.(*connKeyspace).service.Close() }

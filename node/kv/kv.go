@@ -44,6 +44,7 @@ type Service struct {
 	scriptQueues    scriptQueues
 	decodeSlots     *fairqueue.Semaphore
 	ownerSlots      *fairqueue.Semaphore
+	background      *backgroundTasks
 	ownerBacklog    *ownerBacklog
 	replyBudget     *replyBudget
 	compiled        scriptCache
@@ -52,12 +53,13 @@ type Service struct {
 
 // New returns a Service that reads from m, and uses requests and l to access the replicated log.
 func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
+	background := newBackgroundTasks()
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
 		processors:  newProcessors(), quickSlots: newSlotPools(newQuickSlots),
 		expensiveSlots: newSlotPools(newExpensiveSlots), ownerSlots: newOwnerSlots(), replyBudget: newReplyBudget(),
-		ownerBacklog: newOwnerBacklog(c.Logger),
+		background: background, ownerBacklog: newOwnerBacklog(background, c.Logger),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},
@@ -65,7 +67,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 }
 
 // Close stops the work that continues after replies, and waits for it.
-func (s *Service) Close() { s.ownerBacklog.close() }
+func (s *Service) Close() { s.background.close() }
 
 // OpenKeyspace returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
 // client's address as the log encodes it.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
@@ -16,17 +15,13 @@ const (
 	ownerBacklogBytes = 4 << 20
 	// ownerUpdateOverhead estimates the bytes of a waiting update beyond its key's name.
 	ownerUpdateOverhead = 256
-	// ownerRetryDelay equals the RetryAfter of fairqueue.ErrOverloaded.
-	ownerRetryDelay = time.Second
 )
 
 // ownerBacklog holds the updates of owners that did not finish before the replies to their writes, and retries them.
 // Without one, a revocation of the user would miss the key. Each application with waiting updates has one goroutine. It
 // is safe for concurrent use.
 type ownerBacklog struct {
-	ctx     context.Context
-	cancel  context.CancelFunc
-	workers sync.WaitGroup
+	workers *backgroundTasks
 	logger  *slog.Logger
 	dropLog loglimit.Limiter
 
@@ -44,26 +39,18 @@ type ownerQueue struct {
 
 func (k unparsedKey) backlogBytes() int { return ownerUpdateOverhead + len(k.name) }
 
-func newOwnerBacklog(logger *slog.Logger) *ownerBacklog {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &ownerBacklog{
-		ctx: ctx, cancel: cancel, logger: logger, free: ownerBacklogBytes, queues: map[string]*ownerQueue{},
-	}
+func newOwnerBacklog(workers *backgroundTasks, logger *slog.Logger) *ownerBacklog {
+	return &ownerBacklog{workers: workers, logger: logger, free: ownerBacklogBytes, queues: map[string]*ownerQueue{}}
 }
 
-// add does not block. It drops the update if the application's share is full or the backlog is closed.
+// add does not block. It drops the update if the application's share is full or the node is stopping.
 func (b *ownerBacklog) add(writer *authenticatedApp, key unparsedKey) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.ctx.Err() != nil {
+	q := b.openQueueLocked(writer.name)
+	if q == nil {
 		b.logDropped(writer, "the node is stopping")
 		return
-	}
-	q := b.queues[writer.name]
-	if q == nil {
-		q = &ownerQueue{writers: map[unparsedKey]*authenticatedApp{}}
-		b.queues[writer.name] = q
-		b.workers.Go(func() { b.drain(writer.name) })
 	}
 	if q.writers[key] != nil {
 		return
@@ -77,6 +64,19 @@ func (b *ownerBacklog) add(writer *authenticatedApp, key unparsedKey) {
 	q.writers[key] = writer
 	q.bytes += key.backlogBytes()
 	b.free -= key.backlogBytes()
+}
+
+// openQueueLocked returns an application's queue with a running goroutine, or nil if the node is stopping.
+func (b *ownerBacklog) openQueueLocked(application string) *ownerQueue {
+	if q := b.queues[application]; q != nil && !b.workers.isClosed() {
+		return q
+	}
+	if started := b.workers.start(func(ctx context.Context) { b.drain(ctx, application) }); !started {
+		return nil
+	}
+	q := &ownerQueue{writers: map[unparsedKey]*authenticatedApp{}}
+	b.queues[application] = q
+	return q
 }
 
 // next removes an application's oldest update. If there is none, it removes the queue and returns a nil writer.
@@ -98,21 +98,17 @@ func (b *ownerBacklog) next(application string) (writer *authenticatedApp, key u
 	return writer, key
 }
 
-func (b *ownerBacklog) drain(application string) {
+func (b *ownerBacklog) drain(ctx context.Context, application string) {
 	for writer, key := b.next(application); writer != nil; writer, key = b.next(application) {
-		err := b.attempt(writer, key)
-		if retries := b.retryOrDrop(writer, key, err); !retries {
-			continue
-		}
-		select {
-		case <-time.After(ownerRetryDelay):
-		case <-b.ctx.Done():
+		err := b.attempt(ctx, writer, key)
+		if retries := b.retryOrDrop(writer, key, err); retries {
+			awaitRetry(ctx)
 		}
 	}
 }
 
-func (b *ownerBacklog) attempt(writer *authenticatedApp, key unparsedKey) error {
-	ctx, cancel := writer.service.core.WithTimeout(b.ctx)
+func (b *ownerBacklog) attempt(ctx context.Context, writer *authenticatedApp, key unparsedKey) error {
+	ctx, cancel := writer.service.core.WithTimeout(ctx)
 	defer cancel()
 	return writer.updateOwner(ctx, key)
 }
@@ -134,12 +130,4 @@ func (b *ownerBacklog) logDropped(writer *authenticatedApp, reason string) {
 	b.dropLog.Log(b.logger, slog.LevelWarn, writer.name,
 		"the user of a changed session was not recorded; a revocation of that user can miss it until its next SET",
 		"application", writer.name, "reason", reason)
-}
-
-// close drops the waiting updates, and waits for the goroutines.
-func (b *ownerBacklog) close() {
-	b.mu.Lock()
-	b.cancel()
-	b.mu.Unlock()
-	b.workers.Wait()
 }

@@ -22,23 +22,27 @@ const reclassifyBackoff = 10 * time.Second
 const maxDecodeAttempts = 5
 
 // startKeyReclassification runs reclassify in the background, unless it is already running. It returns a channel that
-// is closed when the run ends, or nil if the last run ended less than reclassifyBackoff ago.
+// is closed when the run ends, or nil if the last run ended less than reclassifyBackoff ago or s is closed.
 func (s *Service) startKeyReclassification(c *sessionKeyClassifier) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running != nil || s.config.Monotonic() < c.retryAt {
 		return c.running
 	}
-	c.running = make(chan struct{})
-	go func() {
-		if err := s.reclassifyStoredKeys(c); err != nil && !errors.Is(err, fsm.ErrOldGeneration) {
+	done := make(chan struct{})
+	started := s.background.start(func(ctx context.Context) {
+		err := s.reclassifyStoredKeys(ctx, c)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrOldGeneration) {
 			s.config.Logger.Warn("reclassifying keys failed and will be retried", "application", c.settings.Name, "error", err)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		close(c.running)
+		close(done)
 		c.running, c.retryAt = nil, s.config.Monotonic()+reclassifyBackoff
-	}()
+	})
+	if started {
+		c.running = done
+	}
 	return c.running
 }
 
@@ -69,16 +73,17 @@ func (s *Service) AwaitReclassification(ctx context.Context, application string)
 
 // reclassifyStoredKeys updates which stored keys are sessions, and who owns them, according to the application's
 // framework profile. If there is no profile, it tries to detect one from the keys. Several nodes may run it at once.
-func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
+func (s *Service) reclassifyStoredKeys(ctx context.Context, c *sessionKeyClassifier) (err error) {
 	var batch []*fsmpb.Transaction
 	var detected string
 	var incomplete error
 	flush := func() {
-		err, batch = s.submitReclassificationBatch(c.settings.Name, batch, &incomplete), nil
+		err = s.submitReclassificationBatch(ctx, c.settings.Name, batch, &incomplete)
+		batch = nil
 	}
 	s.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
 		var op *fsmpb.Operation
-		detected, op, err = s.inspectStoredKey(c, k)
+		detected, op, err = s.inspectStoredKey(ctx, c, k)
 		if op != nil {
 			tx := &fsmpb.Transaction{Operations: []*fsmpb.Operation{op}, Generation: c.settings.Generation}
 			tx.Seed, err = s.newRandomSeed()
@@ -95,17 +100,20 @@ func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.submitFrameworkClassification(context.Background(), c.settings, detected)
+	return s.submitFrameworkClassification(ctx, c.settings, detected)
 }
 
 // inspectStoredKey returns the name of the profile that a key reveals, or else operationToReclassifyKey.
 func (s *Service) inspectStoredKey(
-	c *sessionKeyClassifier, k fsm.KeyInfo,
+	ctx context.Context, c *sessionKeyClassifier, k fsm.KeyInfo,
 ) (detected string, op *fsmpb.Operation, err error) {
+	if err := ctx.Err(); err != nil {
+		return "", nil, err
+	}
 	if c.MayDetectProfile(k.Name) {
 		var p *profile.Profile
 		detect := func(content profile.RedisKeyContent) { p = c.DetectProfile(k.Name, content) }
-		if err := s.decodeStoredValue(c.settings.Name, k.Value, detect); err != nil {
+		if err := s.decodeStoredValue(ctx, c.settings.Name, k.Value, detect); err != nil {
 			return "", nil, err
 		}
 		if p != nil {
@@ -116,7 +124,7 @@ func (s *Service) inspectStoredKey(
 		return "", nil, nil
 	}
 	reclassify := func(content profile.RedisKeyContent) { op = c.operationToReclassifyKey(k, content) }
-	if err := s.decodeStoredValue(c.settings.Name, k.Value, reclassify); err != nil {
+	if err := s.decodeStoredValue(ctx, c.settings.Name, k.Value, reclassify); err != nil {
 		return "", nil, err
 	}
 	return "", op, nil
@@ -124,19 +132,21 @@ func (s *Service) inspectStoredKey(
 
 // decodeStoredValue is valueDecoder.decode without a request. It retries while the application's slots are overloaded,
 // or a busy application would restart every pass. A value that is too complex counts as unreadable.
-func (s *Service) decodeStoredValue(application string, v keyspace.Value, read func(profile.RedisKeyContent)) error {
+func (s *Service) decodeStoredValue(
+	ctx context.Context, application string, v keyspace.Value, read func(profile.RedisKeyContent),
+) error {
 	for attempt := 1; ; attempt++ {
-		ctx, cancel := s.core.WithTimeout(context.Background())
-		decoder := s.newValueDecoder(ctx, application)
+		attemptCtx, cancel := s.core.WithTimeout(ctx)
+		decoder := s.newValueDecoder(attemptCtx, application)
 		err := decoder.decode(profile.ContentFromValue(v), read)
 		cancel()
 		switch {
 		case err == nil || errors.Is(err, errValueTooComplex):
 			return nil
-		case attempt == maxDecodeAttempts:
+		case attempt == maxDecodeAttempts || ctx.Err() != nil:
 			return err
 		}
-		time.Sleep(ownerRetryDelay)
+		awaitRetry(ctx)
 	}
 }
 
@@ -168,8 +178,10 @@ func hasOwner(k fsm.KeyInfo, hint *fsmpb.OwnerHint) bool {
 
 // submitReclassificationBatch submits a batch of reclassification operations. It sets *incomplete if a key could not be
 // updated and needs another pass.
-func (s *Service) submitReclassificationBatch(application string, batch []*fsmpb.Transaction, incomplete *error) error {
-	ctx, cancel := s.core.WithTimeout(context.Background())
+func (s *Service) submitReclassificationBatch(
+	ctx context.Context, application string, batch []*fsmpb.Transaction, incomplete *error,
+) error {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	for ticket := uint64(0); len(batch) > 0; {
 		command := &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
