@@ -75,14 +75,20 @@ func parseTimeout(arg string) (time.Duration, error) {
 	if err != nil {
 		return 0, Error("ERR timeout is not a float or out of range")
 	}
-	millis, _ := seconds.Mul(seconds, big.NewFloat(1000)).Float64()
-	switch millis = math.Ceil(millis); {
-	case millis >= math.MaxInt64:
-		return 0, errTimeoutRange
+	product := seconds.Mul(seconds, big.NewFloat(1000))
+	millis, _ := product.Int64() // saturates, and rounds towards zero
+	if product.Sign() > 0 && !product.IsInt() && millis < math.MaxInt64 {
+		millis++
+	}
+	return timeoutOfMillis(millis)
+}
+
+func timeoutOfMillis(millis int64) (time.Duration, error) {
+	switch {
 	case millis < 0:
 		return 0, errNegativeTimeout
-	case millis == 0 && seconds.Sign() > 0: // too small for a float64
-		return time.Millisecond, nil
+	case millis > math.MaxInt64-maxTimeoutMillis: // Redis adds the time
+		return 0, errTimeoutRange
 	}
 	return time.Duration(min(millis, maxTimeoutMillis)) * time.Millisecond, nil
 }

@@ -52,15 +52,10 @@ func parseXread(args []string) (a xreadArguments, err error) {
 
 func parseTimeoutMillis(arg string) (time.Duration, error) {
 	millis, err := ParseInt(arg)
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, Error("ERR timeout is not an integer or out of range")
-	case millis < 0:
-		return 0, errNegativeTimeout
-	case millis > math.MaxInt64-maxTimeoutMillis: // Redis adds the time
-		return 0, errTimeoutRange
 	}
-	return time.Duration(min(millis, maxTimeoutMillis)) * time.Millisecond, nil
+	return timeoutOfMillis(millis)
 }
 
 func xreadTimeout(args []string) (time.Duration, error) {
