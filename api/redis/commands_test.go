@@ -214,7 +214,7 @@ func TestCommands_Reply(t *testing.T) {
 			COMMAND INFO get nope → [["get" :2 [+readonly] :1 :1 :1 [] [] [] []] null]
 			COMMAND GETKEYS EVAL x 2 a b c → ["a" "b"]
 			INFO keyspace ~ db2:keys=1,expires=0,
-			CONFIG GET maxmemory-p* DATABASES → ["databases" "16" "maxmemory-policy" "noeviction"]
+			CONFIG GET maxmemory-p* DATABASES → ["DATABASES" "16" "maxmemory-policy" "noeviction"]
 			CONFIG SET maxmemory 1 ~ -UNSUPPORTED
 			CLIENT TRACKING ON ~ -UNSUPPORTED CLIENT TRACKING
 			WAIT 1 0 → :0

@@ -180,7 +180,8 @@ func TestServiceErrors_HaveCodes(t *testing.T) {
 			}
 		}
 	}
-	h.fail(contract.ErrStopping()) // another node may succeed
+	w.play(`["databases" "16"]`, "CONFIG GET datab*") // needs no replicated setting
+	h.fail(contract.ErrStopping())                    // another node may succeed
 	if got := other.pipeline("PING", "GET k", "PING"); got[0] != "+PONG" || got[1] != closed {
 		t.Errorf("stopping: got %q", got)
 	}

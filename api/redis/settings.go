@@ -18,8 +18,40 @@ func configCommands() []commandSpec {
 	}
 }
 
-func anyPatternMatchesSetting(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(p string) bool { return keyspace.Match(strings.ToLower(p), name) })
+// settingPattern is an argument of CONFIG GET. As in Redis, only one with a wildcard is a glob pattern.
+type settingPattern struct {
+	text, lower string
+	isGlob      bool
+}
+
+func parseSettingPatterns(args []string) []settingPattern {
+	patterns := make([]settingPattern, len(args))
+	for i, arg := range args {
+		patterns[i] = settingPattern{text: arg, lower: resp.Lower(arg), isGlob: strings.ContainsAny(arg, "*?[")}
+	}
+	return patterns
+}
+
+// mayMatch is true for every name that the pattern matches. It takes linear time.
+func (p settingPattern) mayMatch(name string) bool {
+	if !p.isGlob {
+		return p.lower == name
+	}
+	literal := p.lower[:strings.IndexAny(p.lower, `*?[\`)]
+	return strings.HasPrefix(name, literal)
+}
+
+// matchSetting returns the name under which CONFIG GET lists a setting. Redis keeps the client's spelling of a name.
+func matchSetting(patterns []settingPattern, name string) (listedName string, ok bool) {
+	for _, p := range patterns {
+		if p.isGlob && keyspace.Match(p.lower, name) {
+			return name, true
+		}
+		if p.lower == name {
+			return p.text, true
+		}
+	}
+	return "", false
 }
 
 // checkSettingPatterns applies the limit of one pattern to all of them together, because each meets every setting.
@@ -35,11 +67,9 @@ func checkSettingPatterns(patterns []string) error {
 }
 
 // keyspaceCommandsForConfigGet does no glob matching, because it runs outside the application's slots.
-func keyspaceCommandsForConfigGet(patterns []string) []contract.Command {
-	mayMatch := func(p string) bool {
-		return strings.ContainsAny(p, `*?[\`) || strings.EqualFold(p, keyspace.NotifySetting)
-	}
-	if checkSettingPatterns(patterns) != nil || !slices.ContainsFunc(patterns, mayMatch) {
+func keyspaceCommandsForConfigGet(args []string) []contract.Command {
+	mayMatch := func(p settingPattern) bool { return p.mayMatch(keyspace.NotifySetting) }
+	if checkSettingPatterns(args) != nil || !slices.ContainsFunc(parseSettingPatterns(args), mayMatch) {
 		return nil
 	}
 	return []contract.Command{systemDBCommand("get", keyspace.NotifySetting)}
@@ -51,6 +81,7 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 		return keyspace.Reply{}, err
 	}
 	app, config := c.keyspace.Application(), &c.server.config
+	patterns := parseSettingPatterns(r.args)
 	var pairs []string
 	for _, setting := range []struct {
 		name  string
@@ -62,12 +93,12 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 		{"slowlog-log-slower-than", config.SlowCommand.Microseconds()}, {"slowlog-max-len", maxSlowLogEntries},
 		{"timeout", int64(config.IdleTimeout.Seconds())},
 	} {
-		if anyPatternMatchesSetting(r.args, setting.name) {
-			pairs = append(pairs, setting.name, fmt.Sprint(setting.value))
+		if name, ok := matchSetting(patterns, setting.name); ok {
+			pairs = append(pairs, name, fmt.Sprint(setting.value))
 		}
 	}
-	if len(r.prepared) > 0 && anyPatternMatchesSetting(r.args, keyspace.NotifySetting) {
-		pairs = append(pairs, keyspace.NotifySetting, r.prepared[0].Str)
+	if name, ok := matchSetting(patterns, keyspace.NotifySetting); ok && len(r.prepared) > 0 {
+		pairs = append(pairs, name, r.prepared[0].Str)
 	}
 	return keyspace.Map(bulkReplies(pairs...)...), nil
 }

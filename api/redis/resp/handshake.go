@@ -96,8 +96,11 @@ func ValidateLabel(fieldName, value string) error {
 }
 
 // LowerName lowers the ASCII letters of a command's or option's name, and truncates it to MaxCommandName.
-func LowerName(name string) string {
-	lower := []byte(name[:min(len(name), MaxCommandName)])
+func LowerName(name string) string { return Lower(name[:min(len(name), MaxCommandName)]) }
+
+// Lower lowers only the ASCII letters of text, as Redis does.
+func Lower(text string) string {
+	lower := []byte(text)
 	for i, b := range lower {
 		if 'A' <= b && b <= 'Z' {
 			lower[i] += 'a' - 'A'
