@@ -201,7 +201,7 @@ func overRaft(t *testing.T, clock *manualClock) *replica {
 	limits.BatchesInFlight = 1
 	log := raftlog.New(raftlog.Config{
 		Cluster: c, RequestTimeout: time.Minute, Clock: clock, Logger: c.Logger,
-		Limits: raftlog.Limits{Limits: limits, WaitingReads: 1, InboxBatches: 16},
+		Limits: raftlog.Limits{Limits: limits, InboxBatches: 16},
 	})
 	f.log = log
 	err := log.Open(f.machine, raftlog.Hooks{

@@ -138,7 +138,6 @@ type Config struct {
 type Limits struct {
 	QueueCommands   int // queued writes before more are rejected; default 65,536
 	QueueBytes      int // bytes of those writes; default 256 MiB
-	WaitingReads    int // reads waiting for one read index before more are rejected; default 65,536
 	BatchCommands   int // commands in one batch and in one log entry; default 1,024
 	BatchBytes      int // bytes in one batch and in one log entry; default 256 KiB
 	BatchesInFlight int // this node's pending batches, of which one application gets half; default 16
@@ -169,7 +168,7 @@ func DefaultConfig() Config {
 // DefaultLimits returns the defaults documented on the fields of Limits.
 func DefaultLimits() Limits {
 	return Limits{
-		QueueCommands: 65_536, QueueBytes: 256 << 20, WaitingReads: 65_536, BatchCommands: 1_024, BatchBytes: 256 << 10,
+		QueueCommands: 65_536, QueueBytes: 256 << 20, BatchCommands: 1_024, BatchBytes: 256 << 10,
 		BatchesInFlight: 16, InboxBatches: 1_024, PendingTouches: 16_384, TouchInterval: 250 * time.Millisecond,
 		LocalAttributeBytes: 64 << 20, EventBytes: events.DefaultBytes, Subscribers: 256,
 	}
@@ -206,7 +205,7 @@ func (c Config) raftLogConfig() raftlog.Config {
 				QueueCommands: l.QueueCommands, QueueBytes: l.QueueBytes, BatchCommands: l.BatchCommands, BatchBytes: l.BatchBytes,
 				BatchesInFlight: l.BatchesInFlight,
 			},
-			WaitingReads: l.WaitingReads, InboxBatches: l.InboxBatches,
+			InboxBatches: l.InboxBatches,
 		},
 	}
 }
@@ -251,7 +250,7 @@ func hasPolicy(policies []session.Policy, name string) bool {
 func (l Limits) withDefaults() Limits {
 	d := DefaultLimits()
 	for _, f := range []struct{ value, fallback *int }{
-		{&l.QueueCommands, &d.QueueCommands}, {&l.QueueBytes, &d.QueueBytes}, {&l.WaitingReads, &d.WaitingReads},
+		{&l.QueueCommands, &d.QueueCommands}, {&l.QueueBytes, &d.QueueBytes},
 		{&l.BatchCommands, &d.BatchCommands}, {&l.BatchBytes, &d.BatchBytes},
 		{&l.BatchesInFlight, &d.BatchesInFlight},
 		{&l.InboxBatches, &d.InboxBatches}, {&l.PendingTouches, &d.PendingTouches}, {&l.LocalAttributeBytes,

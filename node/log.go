@@ -105,7 +105,6 @@ func (c Config) storeLogConfig() storelog.Config {
 	s.SentinelAddress = c.Cluster.SentinelAddress
 	s.SharedSettings, s.Keys = c.formatClusterWideSettings(), c.Cluster.EncryptionKeys
 	s.Limits = c.raftLogConfig().Limits.Limits
-	s.WaitingReads = c.Limits.WaitingReads
 	s.RequestTimeout = c.RequestTimeout
 	s.Monotonic = c.Clock.Monotonic
 	s.Logger = c.Logger

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // OverlapAfter is how long the newest query must have run before another may start beside it. A query within one data
@@ -16,14 +15,14 @@ const OverlapAfter = 500 * time.Microsecond
 
 // CoalescerConfig configures a QueryCoalescer. All fields are required.
 type CoalescerConfig[T any] struct {
-	MaxWaiting  int // callers that wait for a query to start; further ones are rejected
 	MaxInFlight int // concurrent queries
 	// Query runs on its own goroutine with the number of callers that it serves. It must enforce its own timeout.
 	Query func(callers int) (T, error)
 }
 
 // QueryCoalescer lets concurrent callers share queries. A query serves only callers that arrived before it started.
-// Its methods are safe for concurrent use.
+// It holds no memory for a caller, and one query serves any number of them, so it rejects none. The shares of
+// connections bound them instead. Its methods are safe for concurrent use.
 type QueryCoalescer[T any] struct {
 	config CoalescerConfig[T]
 
@@ -47,17 +46,12 @@ func NewQueryCoalescer[T any](c CoalescerConfig[T]) *QueryCoalescer[T] {
 }
 
 // Wait returns the result of a query that started after the call. Besides the query's errors, it returns
-// CodeOverloaded, or CodeNoQuorum when ctx is done.
+// CodeNoQuorum when ctx is done.
 func (c *QueryCoalescer[T]) Wait(ctx context.Context) (result T, err error) {
 	if ctx.Err() != nil {
 		return result, contract.ErrNoQuorum()
 	}
 	q := c.joinNextQuery()
-	if q == nil {
-		return result, &session.Error{
-			Code: session.CodeOverloaded, Message: "too many reads are waiting for the log", RetryAfter: time.Second,
-		}
-	}
 	select {
 	case <-q.done:
 		return q.result, q.err
@@ -66,7 +60,7 @@ func (c *QueryCoalescer[T]) Wait(ctx context.Context) (result T, err error) {
 	}
 }
 
-// joinNextQuery adds the caller to the next query and returns it, or nil if too many callers are waiting.
+// joinNextQuery adds the caller to the next query and returns it.
 func (c *QueryCoalescer[T]) joinNextQuery() *sharedQuery[T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,9 +68,6 @@ func (c *QueryCoalescer[T]) joinNextQuery() *sharedQuery[T] {
 		c.next = &sharedQuery[T]{done: make(chan struct{})}
 	}
 	q := c.next
-	if q.callers >= c.config.MaxWaiting {
-		return nil
-	}
 	q.callers++
 	c.startNextLocked()
 	return q

@@ -12,9 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func newCoalescer[T any](maxWaiting, maxInFlight int, query func(int) (T, error)) *batching.QueryCoalescer[T] {
-	return batching.NewQueryCoalescer(
-		batching.CoalescerConfig[T]{MaxWaiting: maxWaiting, MaxInFlight: maxInFlight, Query: query})
+func newCoalescer[T any](maxInFlight int, query func(int) (T, error)) *batching.QueryCoalescer[T] {
+	return batching.NewQueryCoalescer(batching.CoalescerConfig[T]{MaxInFlight: maxInFlight, Query: query})
 }
 
 // The query must start after the call.
@@ -22,7 +21,7 @@ func TestCoalescer_LoneCallerQueriesImmediately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const way = time.Millisecond
-		r := newCoalescer(10, 4, func(int) (time.Time, error) {
+		r := newCoalescer(4, func(int) (time.Time, error) {
 			startedAt := time.Now()
 			time.Sleep(way)
 			return startedAt, nil
@@ -42,7 +41,7 @@ func TestCoalescer_LoneCallerQueriesImmediately(t *testing.T) {
 func TestCoalescer_QueryStartsAfterCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := newCoalescer(1000, 4, func(int) (time.Time, error) {
+		r := newCoalescer(4, func(int) (time.Time, error) {
 			startedAt := time.Now()
 			time.Sleep(time.Millisecond)
 			return startedAt, nil
@@ -72,7 +71,7 @@ func TestCoalescer_QueryStartsAfterCall(t *testing.T) {
 func TestCoalescer_CallerTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := newCoalescer(10, 1, func(int) (int, error) {
+		r := newCoalescer(1, func(int) (int, error) {
 			time.Sleep(time.Second)
 			return 7, nil
 		})
@@ -117,7 +116,7 @@ func TestCoalescer_OverlapsOnlySlowQueries(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				var inFlight, mostInFlight, queries, served atomic.Int64
-				c := newCoalescer(callers, test.maxInFlight, func(n int) (time.Time, error) {
+				c := newCoalescer(test.maxInFlight, func(n int) (time.Time, error) {
 					started := time.Now()
 					queries.Add(1)
 					served.Add(int64(n))
@@ -146,28 +145,21 @@ func TestCoalescer_OverlapsOnlySlowQueries(t *testing.T) {
 	}
 }
 
-func TestCoalescer_RejectsCallersBeyondLimit(t *testing.T) {
+func TestCoalescer_AbandonedCallsDisplaceNoCaller(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const limit = 8
-		release := make(chan struct{})
-		c := newCoalescer(limit, 1, func(int) (int, error) {
-			<-release
-			return 0, nil
+		const election, abandoned = time.Second, 70_000
+		c := newCoalescer(1, func(int) (int, error) {
+			time.Sleep(election)
+			return 7, nil
 		})
-		var all sync.WaitGroup
-		for range 1 + limit { // the first is served by the query in flight
-			all.Go(func() {
-				if _, err := c.Wait(t.Context()); err != nil {
-					t.Error(err)
-				}
-			})
+		for range abandoned {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Microsecond)
+			c.Wait(ctx)
+			cancel()
 		}
-		synctest.Wait()
-		if _, err := c.Wait(t.Context()); session.CodeOf(err) != session.CodeOverloaded {
-			t.Errorf("got %v, want overloaded", err)
+		if result, err := c.Wait(t.Context()); err != nil || result != 7 {
+			t.Errorf("got %d, %v; want 7", result, err)
 		}
-		close(release)
-		all.Wait()
 	})
 }

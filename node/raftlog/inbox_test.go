@@ -29,7 +29,7 @@ func limits() raftlog.Limits {
 			BatchBytes:      256 << 10,
 			BatchesInFlight: 1,
 		},
-		WaitingReads: 1_024, InboxBatches: 1_024,
+		InboxBatches: 1_024,
 	}
 }
 

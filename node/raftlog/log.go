@@ -32,7 +32,6 @@ type Config struct {
 // Limits bounds the queues of a Log. All values must be positive.
 type Limits struct {
 	batching.Limits     // a log entry has the same size limits as a batch
-	WaitingReads    int // reads waiting for a read index; further reads are rejected
 	InboxBatches    int // batches queued at the leader
 }
 

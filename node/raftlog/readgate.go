@@ -34,7 +34,7 @@ const maxReadIndexQueries = 16
 func newReadGate(l *Log) *readGate {
 	g := &readGate{log: l, queryCtx: sharedQueryContext{stopped: l.stopped}}
 	g.coalescer = batching.NewQueryCoalescer(batching.CoalescerConfig[readPoint]{
-		MaxWaiting: l.config.Limits.WaitingReads, MaxInFlight: maxReadIndexQueries,
+		MaxInFlight: maxReadIndexQueries,
 		Query: func(reads int) (readPoint, error) {
 			l.metrics.readsPerRound.Observe(float64(reads))
 			return g.fetchReadPoint()

@@ -40,7 +40,6 @@ type Config struct {
 	SpoolDir string
 
 	Limits         batching.Limits // BatchesInFlight is always 1: more would conflict with each other
-	WaitingReads   int             // reads waiting for one store request before more are rejected
 	RequestTimeout time.Duration   // how long a read waits for an unresponsive store
 
 	// Poll is how often an idle server checks for new entries. A shorter interval makes local reads fresher and costs
@@ -75,7 +74,7 @@ func DefaultConfig() Config {
 			BatchCommands: 1_024,
 			BatchBytes:    MaxBatchBytes,
 		},
-		WaitingReads: 65_536, RequestTimeout: 5 * time.Second, Poll: 250 * time.Millisecond,
+		RequestTimeout: 5 * time.Second, Poll: 250 * time.Millisecond,
 		SnapshotEntries: 65_536, SnapshotBytes: 16 << 20, Sweep: 6 * time.Hour,
 		Version: "dev", Monotonic: func() time.Duration { return time.Since(started) }, Logger: slog.Default(),
 	}
@@ -169,7 +168,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	})
 	l.flowControl = batching.NewFlowControl(c.RequestTimeout, l.outbox.Hold)
 	l.rounds = batching.NewQueryCoalescer(batching.CoalescerConfig[uint64]{
-		MaxWaiting: c.WaitingReads, MaxInFlight: 1, Query: l.catchUpForLinearizableReads,
+		MaxInFlight: 1, Query: l.catchUpForLinearizableReads,
 	})
 	return l
 }
