@@ -178,7 +178,7 @@ func (d decodedSession) ownerFromUserField(value any) SessionOwner {
 	case payload.IsEmpty(value), ok && slices.Contains(d.profile.file.Anonymous, id):
 		return SessionOwner{Kind: Anonymous}
 	case ok:
-		return SessionOwner{Kind: User, ID: strings.Clone(id)}
+		return SessionOwner{Kind: User, ID: d.content.budget.Clone(id)}
 	}
 	return SessionOwner{Kind: Unreadable}
 }

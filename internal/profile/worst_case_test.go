@@ -82,6 +82,16 @@ func TestOwner_SlowValuesExceedSmallBudget(t *testing.T) {
 	}
 }
 
+func TestOwner_LongIDExceedsSmallBudget(t *testing.T) {
+	t.Parallel()
+	c := classifier(t, profile.Options{Framework: "hash", UserField: "u"})
+	budget := payload.NewBudget(t.Context(), profile.SmallDecodeBytes)
+	owner := c.ExtractOwner(hset("u", strings.Repeat("4", 1<<20)).WithBudget(budget))
+	if owner.Kind != profile.Unreadable || !budget.Exhausted() {
+		t.Errorf("got an id of %d bytes with %d bytes left, want an exhausted budget", len(owner.ID), budget.Remaining())
+	}
+}
+
 // The charges for time must not reject the densest values of the default size.
 func TestOwner_DenseValuesFitLargeBudget(t *testing.T) {
 	t.Parallel()

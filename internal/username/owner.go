@@ -49,8 +49,7 @@ func FoldPrefix(prefix string) (string, error) {
 // SHA-256.
 func appUserName(realm, id string) string {
 	tooLong := len(realm)+len(RealmSeparator)+len(id) > session.MaxUserNameBytes
-	unprintable := id != "" && !isValidAppUserID(id)
-	if tooLong || unprintable {
+	if tooLong || !isPrintable(id) {
 		sum := sha256.Sum256([]byte(id))
 		id = "sha256:" + base64.RawURLEncoding.EncodeToString(sum[:])
 	}
@@ -121,6 +120,6 @@ func AppUser(a *session.Application, id string) string {
 	return appUserName(realm, id)
 }
 
-func isValidAppUserID(id string) bool {
-	return id != "" && utf8.ValidString(id) && !strings.ContainsFunc(id, unicode.IsControl)
+func isPrintable(id string) bool {
+	return utf8.ValidString(id) && !strings.ContainsFunc(id, unicode.IsControl)
 }

@@ -19,8 +19,9 @@ import (
 // Folding happens before the log, with pinned tables (fold_table.go), so that nodes built with different Go versions
 // agree. Unicode never changes the composition of assigned characters, so unassigned ones are rejected.
 func Fold(name string) (string, error) {
-	if bytes := len(strings.TrimSpace(name)); bytes > maxTypedBytes {
-		return "", errTooLong(bytes)
+	name = trim(name)
+	if len(name) > maxTypedBytes {
+		return "", errTooLong(len(name))
 	}
 	if !utf8.ValidString(name) {
 		return "", session.Invalid("user", "a user name must be valid UTF-8")
@@ -33,7 +34,7 @@ func Fold(name string) (string, error) {
 			return "", session.Invalid("user", "a user name must not contain %U, which this release does not know", r)
 		}
 	}
-	name = strings.TrimSpace(norm.NFKC.String(strings.TrimSpace(name)))
+	name = strings.TrimSpace(norm.NFKC.String(name))
 	switch {
 	case name == "":
 		return "", session.Invalid("user", "a user name is needed")
@@ -49,6 +50,14 @@ func Fold(name string) (string, error) {
 		return "", errTooLong(len(folded))
 	}
 	return folded, nil
+}
+
+// trim removes the surrounding space, which can be of any length. The result does not retain it.
+func trim(name string) string {
+	if trimmed := strings.TrimSpace(name); len(trimmed) < len(name) {
+		return strings.Clone(trimmed)
+	}
+	return name
 }
 
 // maxTypedBytes limits a name before it is normalized, which can make it eleven times as long. No name shrinks to less

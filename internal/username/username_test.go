@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+	"unsafe"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -27,6 +28,15 @@ func TestFold_EquivalentSpellings(t *testing.T) {
 				t.Errorf("FoldUserName(%+q) = %+q, %v; want %+q", spelling, got, err, spellings[0])
 			}
 		}
+	}
+}
+
+func TestFold_DoesNotRetainPadding(t *testing.T) {
+	t.Parallel()
+	padded := "ada" + strings.Repeat(" ", 1<<20)
+	got, err := username.Fold(padded)
+	if err != nil || got != "ada" || unsafe.StringData(got) == unsafe.StringData(padded) {
+		t.Errorf("got %q, %v; want a copy of the name", got, err)
 	}
 }
 

@@ -56,12 +56,12 @@ func (s *Service) classifierOf(settings *fsm.AppSettings) (*sessionKeyClassifier
 func (c *sessionKeyClassifier) parseSessionOwner(
 	d *valueDecoder, content profile.RedisKeyContent,
 ) (*fsmpb.OwnerHint, error) {
-	var owner profile.SessionOwner
-	err := d.decode(content, func(bounded profile.RedisKeyContent) { owner = c.ExtractOwner(bounded) })
+	var hint *fsmpb.OwnerHint // built in the decoder's slot, because an id can have megabytes
+	err := d.decode(content, func(bounded profile.RedisKeyContent) { hint = c.ownerHint(c.ExtractOwner(bounded)) })
 	if err != nil {
 		return nil, err
 	}
-	return c.ownerHint(owner), nil
+	return hint, nil
 }
 
 func (c *sessionKeyClassifier) ownerHint(owner profile.SessionOwner) *fsmpb.OwnerHint {

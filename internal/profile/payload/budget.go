@@ -3,6 +3,7 @@ package payload
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -58,6 +59,14 @@ func (b *Budget) charge(bytes int) bool {
 		}
 	}
 	return b.remaining >= 0
+}
+
+// Clone is [strings.Clone] that is charged to b. It returns "" once b is exhausted.
+func (b *Budget) Clone(text string) string {
+	if !b.charge(len(text)) {
+		return ""
+	}
+	return strings.Clone(text)
 }
 
 // Match is [keyspace.Match] that is charged to b. It reports false once b is exhausted.
