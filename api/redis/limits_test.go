@@ -86,6 +86,18 @@ func TestAuth_AcceptsAllForms(t *testing.T) {
 	}
 }
 
+// Names are compared without their surrounding space, but a connection would keep it.
+func TestAuth_RejectsLongUserName(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	key, padded := h.secret.Reveal(), "shop"+strings.Repeat(" ", 1000)
+	for _, args := range [][]string{{"AUTH", padded, key}, {"HELLO", "3", "AUTH", padded, key}} {
+		if got := h.dial().do(args...); !strings.HasPrefix(got, "-WRONGPASS") {
+			t.Errorf("%s: got %s, want WRONGPASS", args[0], got)
+		}
+	}
+}
+
 // A connection without AUTH times out; an authenticated one does not.
 func TestLoginTimeout_ClosesConnection(t *testing.T) {
 	t.Parallel()

@@ -18,7 +18,7 @@ const MaxLoginAttempts = 3
 // ErrWrongPass is the reply to a failed login.
 const ErrWrongPass keyspace.Error = "WRONGPASS invalid username-password pair or user is disabled."
 
-// maxLabelBytes bounds the name of a client or of its library.
+// maxLabelBytes bounds the names that a connection keeps: of its user, its client and its library.
 const maxLabelBytes = 512
 
 // Login holds the credentials of AUTH or HELLO.
@@ -32,6 +32,8 @@ func ParseAuth(args []string) (Login, error) {
 	switch {
 	case len(args) == 1, len(args) == 2 && args[0] == "default": // sent by libraries that were given no user name
 		return Login{Password: args[len(args)-1]}, nil
+	case len(args) == 2 && len(args[0]) > maxLabelBytes:
+		return Login{}, ErrWrongPass
 	case len(args) == 2:
 		return Login{User: args[0], Password: args[1]}, nil
 	}
