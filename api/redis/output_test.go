@@ -41,6 +41,22 @@ func TestConnectionCommands_TakeTurnsByTheirNumber(t *testing.T) {
 	}
 }
 
+func TestUnsubscribe_TakesTurnsByItsNames(t *testing.T) {
+	t.Parallel()
+	const names = 2500 // their replies alone are too short for a turn
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetYield(func() { turns.Add(1) })
+	c := h.open()
+	c.do(append([]string{"UNSUBSCRIBE"}, make([]string, names)...)...)
+	for range names - 1 {
+		c.expect(`["unsubscribe" "" :0]`)
+	}
+	if got := turns.Load(); got < 2 {
+		t.Errorf("%d names took %d turns, want at least 2", names, got)
+	}
+}
+
 // The keyspace executes a script apart from its neighbours, as it does a command that it rejects.
 func TestPipeline_TakesTurnForEachFurtherPart(t *testing.T) {
 	t.Parallel()

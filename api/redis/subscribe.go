@@ -60,6 +60,8 @@ const (
 	// subscriptionOverhead covers the map entries of a subscription in the subscriber, the broker and the registry.
 	subscriptionOverhead = 384
 	maxTopicBytes        = 16 << 10
+	// confirmationBytes estimates the output that takes as long as encoding the reply for one name.
+	confirmationBytes = 128
 
 	errTopicTooLarge keyspace.Error = keyspace.CodeTooLarge + " a channel cannot exceed 16 KiB"
 )
@@ -82,18 +84,24 @@ func subscriptionMemoryBytes(names []string) (size int) {
 // and the number of subscriptions after each argument.
 func (c *conn) planSubscriptionChanges(
 	kind topicKind, names []string, delta int,
-) (changed []string, counts []int) {
+) (changed []string, counts []int32) {
 	if c.subscriber == nil {
 		c.subscriber = &subscriber{
 			keyspaceEventHub: c.ensureKeyspaceEventHub(), keyspace: c.keyspace, transport: &c.transport,
 		}
 	}
+	if len(names) >= longPipeline {
+		c.beginTurn()
+		defer c.endTurn()
+	}
 	seen := map[string]bool{}
-	for _, name := range names {
+	counts = make([]int32, len(names))
+	for i, name := range names {
 		if !seen[name] && c.subscriber.topics[kind].contains(name) == (delta < 0) {
-			seen[name], changed = true, append(changed, name)
+			seen[name] = true
+			changed = append(changed, name)
 		}
-		counts = append(counts, c.subscriber.subscriptionCount()+delta*len(changed))
+		counts[i] = int32(c.subscriber.subscriptionCount() + delta*len(changed))
 	}
 	return changed, counts
 }
@@ -106,7 +114,7 @@ func (kind topicKind) subscribe(c *conn, r subscriptionBatch) {
 			r.held = 0
 		}
 	} else {
-		c.confirmSubscriptions(r, bulkReplies(r.args...), counts)
+		c.confirmSubscriptions(r, r.args, counts)
 	}
 	c.onSubscriptionsChanged()
 }
@@ -160,10 +168,9 @@ func (kind topicKind) unsubscribe(c *conn, r subscriptionBatch) {
 		c.deliverMessages()
 	}
 	if len(names) == 0 {
-		c.confirmSubscriptions(r, []keyspace.Reply{{}}, []int{c.subscriber.subscriptionCount()})
-	} else {
-		c.confirmSubscriptions(r, bulkReplies(names...), counts)
+		c.sendPush(keyspace.Bulk(r.command.name), keyspace.Reply{}, keyspace.Int(c.subscriber.subscriptionCount()))
 	}
+	c.confirmSubscriptions(r, names, counts)
 	c.onSubscriptionsChanged()
 }
 
@@ -200,9 +207,11 @@ func (c *conn) onSubscriptionsChanged() {
 	}
 }
 
-func (c *conn) confirmSubscriptions(r subscriptionBatch, names []keyspace.Reply, counts []int) {
-	for i, name := range names {
-		c.sendPush(keyspace.Bulk(r.command.name), name, keyspace.Int(counts[i]))
+// confirmSubscriptions builds each reply only when it sends it, because all of them take many times the memory of r.
+func (c *conn) confirmSubscriptions(r subscriptionBatch, names []string, counts []int32) {
+	for i := 0; i < len(names) && c.canSendReplies(); i++ {
+		c.chargeOutput(confirmationBytes)
+		c.sendPush(keyspace.Bulk(r.command.name), keyspace.Bulk(names[i]), keyspace.Int(int(counts[i])))
 	}
 	for range r.requests {
 		c.countCommand(r.request, false)
