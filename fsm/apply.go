@@ -43,10 +43,13 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	m.beginEntry(index, e)
 	m.compact(len(data))
 	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}
-	out.Ended = m.removeEnded(cmp.Or(int(e.MaxRemovals), m.removalsPerEntry))
+	removals := m.removeEnded(cmp.Or(int(e.MaxRemovals), m.removalsPerEntry))
+	s.evictionBudget = newEvictionBudget(removals.backlog, m.removalsPerEntry)
+	out.Ended = removals.ended
 	out.Batches = m.applyBatches(term, e.Batches, commands)
 	out.Events = s.events.take()
 	out.Ended = append(out.Ended, s.effects.ended...)
+	m.removeForAddedKeys(removals, out)
 	out.Work = s.effects.work
 	out.Emptied = s.effects.emptied
 	out.SealQueries, out.SealReplies = s.seals.TakeMessages()
@@ -269,7 +272,7 @@ type ApplyResult struct {
 	// Work is that of applications' transactions, and of other commands whose cost depends on the state instead of their
 	// size. It omits removals, which cost no more than the logins before them.
 	Work keyspace.Work
-	// Ended lists the expired sessions first, then those removed as side effects of commands, each in removal order.
+	// Ended lists the expired sessions and those removed as side effects of commands, in removal order.
 	Ended []EndedSession
 	// Emptied reports that an import began and discarded all users and sessions. They are not listed in Ended.
 	Emptied bool

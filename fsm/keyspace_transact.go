@@ -11,9 +11,11 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
+	keysBefore := a.StoredKeys()
 	result, work := s.applications.Transact(a, c, appdb.TransactOptions{Awaited: s.awaited, Lock: s.lock})
 	r.Payload = &fsmpb.Result_Transact{Transact: result}
 	s.effects.work += work
+	s.effects.addedKeys += max(0, a.StoredKeys()-keysBefore)
 	return nil
 }
 

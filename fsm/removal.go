@@ -2,9 +2,8 @@ package fsm
 
 import "runtime"
 
-// removeEnded removes what has ended, in the order of removeNext, until budget removals are used up. It returns the
-// removed sessions, and resets the budget that the entry's logins share.
-func (m *Machine) removeEnded(budget int) []EndedSession {
+// removeEnded removes what has ended, in the order of removeNext, until budget removals are used up.
+func (m *Machine) removeEnded(budget int) removalRun {
 	s := stateOf(m)
 	r := removalRun{budget: budget, backlog: true, done: !s.migration.isServing()}
 	for count := removalsPerLock; !r.done; count += removalsPerLock {
@@ -17,11 +16,26 @@ func (m *Machine) removeEnded(budget int) []EndedSession {
 			runtime.Gosched() // removal is never urgent, so let other goroutines run
 		}
 	}
-	s.evictionBudget = newEvictionBudget(r.backlog, m.removalsPerEntry)
-	return r.ended
+	return r
 }
 
-// removalRun is the progress of the removals at the start of an entry.
+// coveredKeys is how many keys an entry can add while its first removals still shrink a backlog. It is part of the
+// replicated rules.
+const coveredKeys = DefaultRemovalsPerEntry / 2
+
+// removeForAddedKeys follows the commands of an entry whose first removals have left a backlog. One entry can add
+// thousands of keys, so an application could otherwise keep removal behind for everybody.
+func (m *Machine) removeForAddedKeys(first removalRun, out *ApplyResult) {
+	s := stateOf(m)
+	if first.budget > 0 || s.effects.addedKeys <= coveredKeys {
+		return
+	}
+	further := m.removeEnded(s.effects.addedKeys - coveredKeys)
+	out.Ended = append(out.Ended, further.ended...)
+	out.Events = append(out.Events, s.events.take()...)
+}
+
+// removalRun is the progress of removeEnded.
 type removalRun struct {
 	ended   []EndedSession
 	budget  int  // removals that are left
@@ -29,13 +43,22 @@ type removalRun struct {
 	done    bool
 }
 
-// removeNext removes the first of these: an expired session, a revoked session, an expired plain key, an orphan.
+// removeNext removes an expired or else a revoked session, and an expired plain key, so that neither kind waits for the
+// other. If there is none of these, it removes an orphan.
 func (s *state) removeNext(r *removalRun) {
-	before := s.sessions.n
+	sessionsBefore := s.sessions.n
 	r.backlog = s.removeNextExpiredSession(r) || s.purgeNextRevoked(r)
-	removed := r.backlog || s.applications.RemoveExpiredKey() || s.users.dropOldestOrphan()
-	r.budget -= max(1, before-s.sessions.n) // delegated sessions count too
-	r.done = !removed || r.budget <= 0
+	if r.backlog {
+		r.budget -= max(1, sessionsBefore-s.sessions.n) // delegated sessions count too
+	}
+	removedOther := s.applications.RemoveExpiredKey()
+	if !r.backlog && !removedOther {
+		removedOther = s.users.dropOldestOrphan()
+	}
+	if removedOther {
+		r.budget--
+	}
+	r.done = r.budget <= 0 || (!r.backlog && !removedOther)
 }
 
 // removeNextExpiredSession removes the session with the earliest deadline, or returns false if that has not passed.

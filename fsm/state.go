@@ -56,9 +56,10 @@ type observers struct {
 
 // entryEffects collects what the commands of the current entry add to its ApplyResult.
 type entryEffects struct {
-	ended   []EndedSession
-	emptied bool
-	work    keyspace.Work
+	ended     []EndedSession
+	emptied   bool
+	work      keyspace.Work
+	addedKeys int // by applications
 }
 
 // newState returns the initial state, which holds only the policy "default".

@@ -66,7 +66,8 @@ func (c *segmentCursor) pop() (seq uint64) {
 	return next.seq
 }
 
-// newEvictionPlan returns an empty plan whose candidates are the keys that the application's setting allows to evict.
+// newEvictionPlan returns an empty plan whose candidates are the application's expired plain keys, and the keys
+// that its setting allows to evict. Expired keys can wait long for their removal, behind those of other applications.
 func (o *overlay) newEvictionPlan() *evictionPlan {
 	p := &evictionPlan{o: o, maxWork: o.evictionLimit()}
 	if o.mayEvictSessions() {
@@ -74,7 +75,7 @@ func (o *overlay) newEvictionPlan() *evictionPlan {
 		p.reused = newSegmentCursor(o.app.anonymous.reused)
 	}
 	for db := range p.volatile {
-		if o.app.settings.Eviction == session.EvictVolatileTTL && !o.flushed[db] {
+		if !o.flushed[db] {
 			p.volatile[db] = o.app.databases[db].NextToExpire(nil)
 		}
 	}
@@ -131,9 +132,12 @@ func (p *evictionPlan) addAnyKeys(bytes int64) {
 	}
 }
 
-// addAny adds a key of the kind that holds more memory, so that neither a crawler nor a cache displaces the other. It
-// returns false if nothing more can be evicted.
+// addAny adds an expired key, or else one of the kind that holds more memory, so that neither a crawler nor a cache
+// displaces the other. It returns false if nothing more can be evicted.
 func (p *evictionPlan) addAny() bool {
+	if p.addPlainKey(p.isExpired) {
+		return true
+	}
 	a := p.o.app
 	if a.volatileKeyBytes()-p.keyBytes > a.anonymous.bytes-p.sessionBytes {
 		return p.addVolatileKey() || p.addSession()
@@ -169,8 +173,16 @@ func (p *evictionPlan) nextSegment() *segmentCursor {
 	return &p.probationary
 }
 
-// addVolatileKey adds the plain key that expires next, or returns false.
-func (p *evictionPlan) addVolatileKey() bool {
+func (p *evictionPlan) isExpired(it *kvstore.Item) bool { return it.ExpireAt < p.o.t.env.ClockMS }
+
+func (p *evictionPlan) mayRemove(it *kvstore.Item) bool {
+	return p.isExpired(it) || p.o.app.settings.Eviction == session.EvictVolatileTTL
+}
+
+func (p *evictionPlan) addVolatileKey() bool { return p.addPlainKey(p.mayRemove) }
+
+// addPlainKey adds the plain key that expires next if that is a candidate, or returns false.
+func (p *evictionPlan) addPlainKey(isCandidate func(*kvstore.Item) bool) bool {
 	o := p.o
 	for p.hasWorkLeft() {
 		var next volatileKey
@@ -179,7 +191,7 @@ func (p *evictionPlan) addVolatileKey() bool {
 				next = volatileKey{db, it}
 			}
 		}
-		if next.item == nil {
+		if next.item == nil || !isCandidate(next.item) {
 			return false
 		}
 		p.volatile[next.db] = o.app.databases[next.db].NextToExpire(next.item)
@@ -208,9 +220,15 @@ func (p *evictionPlan) carryOut() {
 	for _, ref := range p.sessions {
 		t.sessions.Remove(ref, EndEvicted)
 	}
+	var evictedKeys int64
 	for _, k := range p.keys {
+		if p.isExpired(k.item) {
+			t.removePlainKey(a, k.db, k.item, keyspace.ClassExpired)
+			continue
+		}
 		t.removePlainKey(a, k.db, k.item, keyspace.ClassEvicted)
+		evictedKeys++
 	}
 	t.countIncident(a, session.IncidentEvicted, "anonymous sessions", int64(len(p.sessions)))
-	t.countIncident(a, session.IncidentEvicted, "plain keys", int64(len(p.keys)))
+	t.countIncident(a, session.IncidentEvicted, "plain keys", evictedKeys)
 }

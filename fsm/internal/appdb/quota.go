@@ -223,6 +223,15 @@ func (o *overlay) reserveMemory() error {
 	return nil
 }
 
+// StoredKeys returns the number of keys of every kind, including internal ones and those that await removal.
+func (a *Application) StoredKeys() int {
+	n := a.sessions
+	for db := range a.databases {
+		n += a.databases[db].Len
+	}
+	return n
+}
+
 func (a *Application) databaseUsage(db int) session.DatabaseUsage {
 	u := session.DatabaseUsage{Keys: a.databases[db].Len, Expiring: a.databases[db].Expiring}
 	if g := a.groups[db]; g != nil {
