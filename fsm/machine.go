@@ -15,7 +15,7 @@ type Options struct {
 	// HashSeed seeds the in-memory hash tables against crafted names and addresses. It may differ between nodes and runs:
 	// nothing that is replicated or written depends on it.
 	HashSeed uint64
-	// RemovalsPerEntry bounds how many expired or revoked sessions an entry removes, unless the entry sets its own bound;
+	// RemovalsPerEntry is the budget for removals before an entry's commands, unless the entry sets its own;
 	// 0 = DefaultRemovalsPerEntry. It is part of the replicated rules: all nodes of a cluster must use the same value.
 	RemovalsPerEntry int
 	// Awaited reports whether a caller on this node waits for a batch's results. Other batches get no session payloads,

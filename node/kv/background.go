@@ -9,7 +9,7 @@ import (
 // retryDelay equals the RetryAfter of fairqueue.ErrOverloaded.
 const retryDelay = time.Second
 
-// backgroundTasks owns the goroutines that outlast a request. It is safe for concurrent use.
+// backgroundTasks owns reclassifications and the workers of the ownerBacklog. It is safe for concurrent use.
 type backgroundTasks struct {
 	mu      sync.Mutex // orders start and close
 	ctx     context.Context
