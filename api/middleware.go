@@ -163,6 +163,9 @@ func (rt *router) writeError(c echo.Context, requestID string, err error) sessio
 	if c.Response().Committed {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
+	if status >= http.StatusServiceUnavailable && !isProbe(c.Path()) {
+		rt.awaitFailureTurn(c.Request())
+	}
 	switch m := rt.mounted[c.Path()]; {
 	case isCanceled(c.Request()) && errors.Is(err, fairqueue.ErrShed):
 		err = c.NoContent(status) // a client that leaves gives up its turn, and must not get a page rendered without one

@@ -6,6 +6,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -21,5 +22,15 @@ func (rt *router) paceRejection(r *http.Request, code session.Code) {
 	}
 	done := httpx.WaitForClient(r)
 	defer done()
-	rt.rejections.Pause(r.Context())
+	if rt.rejections.Pause(r.Context()) {
+		rt.awaitFailureTurn(r)
+	}
+}
+
+// awaitFailureTurn precedes the response to a request whose wait has failed. Timeouts and disconnects can end thousands
+// of waits at once. The turns have their own slots, so that no request waits behind the failures of others.
+func (rt *router) awaitFailureTurn(r *http.Request) {
+	contract.ReleaseRequestSlots(r.Context())
+	take := rt.failureTurns.begin(rt.subnetOf(r), rt.server.yield)
+	_ = take(httpx.ConnContext(r)) // fails only if the connection is closed
 }

@@ -3,6 +3,9 @@ package api_test
 import (
 	"context"
 	"net/netip"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +38,48 @@ func TestRejections_SlowDownOnlyUnsharedConnections(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFailures_TakeTurnsWithoutHoldingSlots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newProxiedFixture(t, func(*api.Config) {})
+		var heldSlots, runnable, responses atomic.Int64
+		timeout, idle := make(chan struct{}), make(chan struct{})
+		h.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
+			_ = contract.TakeEncodingSlot(ctx, func() (func(), error) {
+				heldSlots.Add(1)
+				return func() { heldSlots.Add(-1) }, nil
+			})
+			<-timeout
+			return contract.ErrNoQuorum()
+		})
+		h.server.SetYield(func() {
+			select {
+			case <-timeout:
+				runnable.Add(1)
+				<-idle
+			default:
+			}
+		})
+		slots := int64(max(2, runtime.GOMAXPROCS(0)))
+		var clients sync.WaitGroup
+		for range 3 * slots {
+			clients.Go(func() {
+				wantProblem(t, h.do(guessedLogin().from("10.0.0.1")), 503, session.CodeNoQuorum)
+				responses.Add(1)
+			})
+			synctest.Wait()
+		}
+		close(timeout)
+		synctest.Wait()
+		if responses.Load() > 0 || heldSlots.Load() > 0 || runnable.Load() > slots {
+			t.Errorf("got %d responses, %d held slots and %d runnable requests; want 0, 0 and at most %d",
+				responses.Load(), heldSlots.Load(), runnable.Load(), slots)
+		}
+		close(idle)
+		clients.Wait()
+	})
 }
 
 var errThrottled = &session.Error{Code: session.CodeThrottled, Message: "too many attempts", RetryAfter: time.Second}

@@ -38,19 +38,21 @@ type router struct {
 	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 
-	rejections fairqueue.RejectionPacer // of direct clients without a key
-	turns      *requestTurns            // of requests other than checks and probes
-	checkTurns *requestTurns
-	checks     atomic.Int64 // in progress
-	shedLog    loglimit.Limiter
+	rejections   fairqueue.RejectionPacer // of direct clients without a key
+	turns        *requestTurns            // of requests other than checks and probes
+	checkTurns   *requestTurns
+	failureTurns *requestTurns
+	checks       atomic.Int64 // in progress
+	shedLog      loglimit.Limiter
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	c, forOperatorSocket := &s.config, kind == operatorSocket
 	h := &router{
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
-		turns:      newRequestTurns(s.authenticated, fairqueue.TurnsConfig{PerSlice: requestsPerSlice}),
-		checkTurns: newRequestTurns(s.authenticated, fairqueue.TurnsConfig{PerSlice: checksPerSlice, AdmitsAll: true}),
+		turns:        newRequestTurns(s.authenticated, fairqueue.TurnsConfig{PerSlice: requestsPerSlice}),
+		checkTurns:   newRequestTurns(s.authenticated, fairqueue.TurnsConfig{PerSlice: checksPerSlice, AdmitsAll: true}),
+		failureTurns: newRequestTurns(s.authenticated, fairqueue.TurnsConfig{PerSlice: requestsPerSlice, AdmitsAll: true}),
 	}
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{

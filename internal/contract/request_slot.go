@@ -84,5 +84,14 @@ func (s *RequestSlot) Release() {
 	defer s.mu.Unlock()
 	if s.release != nil {
 		s.release()
+		s.release = nil
+	}
+}
+
+// ReleaseRequestSlots calls Release early, for a request that has failed. It does nothing unless ctx is from
+// WithRequestSlot.
+func ReleaseRequestSlots(ctx context.Context) {
+	if slot, ok := ctx.Value(requestSlotKey{}).(*RequestSlot); ok {
+		slot.Release()
 	}
 }

@@ -23,13 +23,13 @@ type RejectionPacer struct {
 
 // Pause counts one rejection. While there are more than 200 a second, it blocks for up to a second, or until ctx is
 // done. The caller must hold nothing but the connection of the rejected request.
-func (p *RejectionPacer) Pause(ctx context.Context) { p.PauseN(ctx, 1) }
+func (p *RejectionPacer) Pause(ctx context.Context) (paused bool) { return p.PauseN(ctx, 1) }
 
 // PauseN is Pause for a rejection that counts n times.
-func (p *RejectionPacer) PauseN(ctx context.Context, n int) {
+func (p *RejectionPacer) PauseN(ctx context.Context, n int) (paused bool) {
 	pause := p.countRejections(n)
 	if pause <= 0 {
-		return
+		return false
 	}
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -37,6 +37,7 @@ func (p *RejectionPacer) PauseN(ctx context.Context, n int) {
 	case <-timer.C:
 	case <-ctx.Done():
 	}
+	return true
 }
 
 func (p *RejectionPacer) countRejections(n int) (pause time.Duration) {
