@@ -19,7 +19,7 @@ import (
 // Folding happens before the log, with pinned tables (fold_table.go), so that nodes built with different Go versions
 // agree. Unicode never changes the composition of assigned characters, so unassigned ones are rejected.
 func Fold(name string) (string, error) {
-	name = trim(name)
+	name = strings.TrimSpace(name)
 	if len(name) > maxTypedBytes {
 		return "", errTooLong(len(name))
 	}
@@ -49,15 +49,7 @@ func Fold(name string) (string, error) {
 	if len(folded) > session.MaxUserNameBytes {
 		return "", errTooLong(len(folded))
 	}
-	return folded, nil
-}
-
-// trim removes the surrounding space, which can be of any length. The result does not retain it.
-func trim(name string) string {
-	if trimmed := strings.TrimSpace(name); len(trimmed) < len(name) {
-		return strings.Clone(trimmed)
-	}
-	return name
+	return strings.Clone(folded), nil // the name can be a small part of a large request
 }
 
 // maxTypedBytes limits a name before it is normalized, which can make it eleven times as long. No name shrinks to less

@@ -31,12 +31,14 @@ func TestFold_EquivalentSpellings(t *testing.T) {
 	}
 }
 
-func TestFold_DoesNotRetainPadding(t *testing.T) {
+func TestFold_DoesNotRetainRequest(t *testing.T) {
 	t.Parallel()
-	padded := "ada" + strings.Repeat(" ", 1<<20)
-	got, err := username.Fold(padded)
-	if err != nil || got != "ada" || unsafe.StringData(got) == unsafe.StringData(padded) {
-		t.Errorf("got %q, %v; want a copy of the name", got, err)
+	request := "ada" + strings.Repeat(" ", 1<<20)
+	for _, name := range []string{request, request[:3]} {
+		got, err := username.Fold(name)
+		if err != nil || got != "ada" || unsafe.StringData(got) == unsafe.StringData(request) {
+			t.Errorf("%d bytes: got %q, %v; want a copy of the name", len(name), got, err)
+		}
 	}
 }
 
