@@ -94,17 +94,10 @@ func countElements(blob string) (count int) {
 	return count
 }
 
-// isValidValue reports whether a stored form may enter the state. It decompresses nothing, so that a restart is fast: a
-// value that turns out to be malformed fails the commands that read it.
+// isValidValue reports whether a stored form may enter the state. It neither decompresses nor builds anything, so that a
+// restart is fast: a value that turns out to be malformed fails the commands that read it.
 func isValidValue(v compress.Value) bool {
-	if !v.HasValidHeader() || len(v) > maxValueBlob {
-		return false
-	}
-	t := blobValueType(v.Tag())
-	if v.IsCompressed() {
-		return t.Valid()
-	}
-	return t == keyspace.TypeString || decodeValue(string(v)) != nil
+	return v.HasValidHeader() && len(v) <= maxValueBlob && blobValueType(v.Tag()).Valid()
 }
 
 const (
