@@ -27,9 +27,11 @@ const coveredKeys = DefaultRemovalsPerEntry / 2
 // thousands of keys, so an application could otherwise keep removal behind for everybody.
 func (m *Machine) removeForAddedKeys(first removalRun, out *ApplyResult) {
 	s := stateOf(m)
-	if first.budget > 0 || s.effects.addedKeys <= coveredKeys {
+	hasCaughtUp := first.budget > 0
+	if hasCaughtUp || s.effects.addedKeys <= coveredKeys {
 		return
 	}
+	s.events.clearActor() // the last command has not caused these removals
 	further := m.removeEnded(s.effects.addedKeys - coveredKeys)
 	out.Ended = append(out.Ended, further.ended...)
 	out.Events = append(out.Events, s.events.take()...)

@@ -173,7 +173,7 @@ func (p *evictionPlan) nextSegment() *segmentCursor {
 	return &p.probationary
 }
 
-func (p *evictionPlan) isExpired(it *kvstore.Item) bool { return it.ExpireAt < p.o.t.env.ClockMS }
+func (p *evictionPlan) isExpired(it *kvstore.Item) bool { return it.Expired(p.o.t.env.ClockMS) }
 
 func (p *evictionPlan) mayRemove(it *kvstore.Item) bool {
 	return p.isExpired(it) || p.o.app.settings.Eviction == session.EvictVolatileTTL
