@@ -44,11 +44,16 @@ func (k *authenticatedApp) newEncoder(loaded []*fsmpb.LoadedSession) (commandEnc
 const (
 	// argumentBytes covers the overhead of an argument: its slice header, its allocation, and the index of a key.
 	argumentBytes = 64
+	// watchBytes covers an fsmpb.Watch.
+	watchBytes = 128
 	// maxQuickEncodeBytes is about one log entry. A larger transaction is a long computation.
 	maxQuickEncodeBytes = 256 << 10
 )
 
 func encodingCost(t contract.Transaction) (bytes int) {
+	for _, w := range t.Watches {
+		bytes += watchBytes + len(w.Key)
+	}
 	for _, c := range t.Commands {
 		bytes += argumentBytes // its name
 		for _, arg := range c.Args {

@@ -273,23 +273,42 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]cont
 	if err := c.service.core.CheckNotMigrating(); err != nil {
 		return nil, err
 	}
+	ctx, cancel := c.service.core.WithTimeout(ctx)
+	defer cancel()
 	if err := c.admitWrite(ctx); err != nil { // before the operations are built
 		return nil, err
 	}
-	watches, ops := make([]contract.WatchedKey, len(keys)), make([]*fsmpb.Operation, len(keys))
-	for i, key := range keys {
-		watches[i] = contract.WatchedKey{DB: db, Key: key}
-		ops[i] = &fsmpb.Operation{Db: uint32(db), Name: fsm.OpWatch, Args: [][]byte{[]byte(key)}}
+	ops, err := c.encodeWatch(ctx, db, keys)
+	if err != nil {
+		return nil, err
 	}
 	out := c.runOperations(ctx, ops...)
 	c.reportTransactionIncidents(contract.Transaction{Commands: []contract.Command{{Name: "watch"}}}, out)
 	if out.Err != nil {
 		return nil, out.Err
 	}
+	watches := make([]contract.WatchedKey, len(keys))
 	for i, reply := range out.Replies {
-		watches[i].Version, watches[i].Existed = uint64(reply.Elems[0].Int), reply.Elems[1].Int != 0
+		token, exists := reply.Elems[0].Int, reply.Elems[1].Int
+		watches[i] = contract.WatchedKey{DB: db, Key: keys[i], Version: uint64(token), Existed: exists != 0}
 	}
 	return watches, nil
+}
+
+// encodeWatch returns an operation for each key.
+func (k *authenticatedApp) encodeWatch(ctx context.Context, db int, keys []string) ([]*fsmpb.Operation, error) {
+	if len(keys)*watchBytes > maxQuickEncodeBytes {
+		release, err := k.service.processors.AcquireAsMember(ctx, k.name, computesEncode)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
+	ops := make([]*fsmpb.Operation, len(keys))
+	for i, key := range keys {
+		ops[i] = &fsmpb.Operation{Db: uint32(db), Name: fsm.OpWatch, Args: [][]byte{[]byte(key)}}
+	}
+	return ops, nil
 }
 
 // maxRemembered limits how many recently read sessions a connection tracks (connKeyspace.loaded). A web request reads

@@ -66,6 +66,23 @@ func TestProcessors_AreSharedByAllLongComputationsOfOneApplication(t *testing.T)
 	})
 }
 
+func TestProcessors_LimitManyWatchedKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		shop := openWithLargeSet(t, nodetest.New(t, nodetest.Options{}), "shop")
+		kv.HoldProcessors(t, shop, 0)
+		for keys, want := range map[int]session.Code{1: "", 3000: session.CodeOverloaded} {
+			if _, err := shop.Watch(t.Context(), 0, make([]string, keys)); session.CodeOf(err) != want {
+				t.Errorf("WATCH of %d keys: got %v, want %q", keys, err, want)
+			}
+			results := shop.Exec(t.Context(), []contract.Transaction{{Watches: make([]contract.WatchedKey, keys)}})
+			if err := results[0].Err; session.CodeOf(err) != want {
+				t.Errorf("EXEC after %d keys: got %v, want %q", keys, err, want)
+			}
+		}
+	})
+}
+
 func TestProcessors_LimitReclassification(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

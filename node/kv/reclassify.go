@@ -32,7 +32,9 @@ func (s *Service) startKeyReclassification(c *sessionKeyClassifier) <-chan struc
 	done := make(chan struct{})
 	started := s.background.start(func(ctx context.Context) {
 		err := s.reclassifyStoredKeys(ctx, c)
-		if err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrOldGeneration) {
+		// The log closes before s does, and reports its other outages itself.
+		isInterrupted := ctx.Err() != nil || session.CodeOf(err) == session.CodeUnavailable
+		if err != nil && !isInterrupted && !errors.Is(err, fsm.ErrOldGeneration) {
 			s.config.Logger.Warn("reclassifying keys failed and will be retried", "application", c.settings.Name, "error", err)
 		}
 		c.mu.Lock()
