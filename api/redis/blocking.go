@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -19,6 +20,11 @@ const (
 	readOverhead = 512
 	// probeTimeout is how long a woken client's socket is read to detect a disconnect before the pop.
 	probeTimeout = 200 * time.Microsecond
+	// maxBlockingArguments bounds the time for which a client locks the wait queues, and thus apply. A pop with that many
+	// keys already exceeds the work limit.
+	maxBlockingArguments = 16 << 10
+
+	errTooManyAwaitedKeys keyspace.Error = keyspace.CodeTooLarge + " a blocking command cannot exceed 16384 arguments"
 )
 
 // errRequeue makes a blocked RESP3 client leave the wait queues while its pub/sub messages are written, so that it
@@ -27,6 +33,10 @@ var errRequeue = errors.New("messages are pending")
 
 // blockingPop implements BLPOP and its relatives outside MULTI.
 func (c *conn) blockingPop(r request) {
+	if len(r.args) > maxBlockingArguments {
+		c.rejectTooManyAwaitedKeys(r)
+		return
+	}
 	keys := r.keys()
 	if len(keys) == 0 {
 		c.enqueueCommand(r) // the command reports its own syntax errors
@@ -58,12 +68,19 @@ func (c *conn) blockingPop(r request) {
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
 }
 
+func (c *conn) rejectTooManyAwaitedKeys(r request) {
+	c.keyspace.Report(session.IncidentTooLarge, commandDisplayName(r.command.name))
+	c.rejectCommand(r, errTooManyAwaitedKeys)
+}
+
 func (c *conn) newWaiter(valueType keyspace.Type, keys []string) *waiter {
 	w := &waiter{transport: &c.transport, began: time.Now()}
-	slices.Sort(keys)
-	for _, key := range slices.Compact(keys) {
-		w.keys = append(w.keys, blockingKey{c.client.db, key, valueType})
-	}
+	c.inTurnIfMany(len(keys), func() {
+		slices.Sort(keys)
+		for _, key := range slices.Compact(keys) {
+			w.keys = append(w.keys, blockingKey{c.client.db, key, valueType})
+		}
+	})
 	return w
 }
 
@@ -78,7 +95,7 @@ func (w *waiter) setTimeout(timeout time.Duration) {
 // has found nothing.
 func (c *conn) awaitPop(pop contract.Command, w *popWaiter, setDeadline func()) (keyspace.Reply, error) {
 	queues := &c.ensureKeyspaceEventHub().waiters
-	queues.addWaiter(w)
+	c.inTurnIfMany(len(w.keys), func() { queues.addWaiter(w) })
 	defer queues.removeWaiter(w)
 	defer c.setBlocked(false)
 	if queues.isBehindBlockedWaiter(w) {

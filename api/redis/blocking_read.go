@@ -37,6 +37,10 @@ func (c *conn) blockingRead(r request) {
 		c.enqueueCommand(r) // it does not block, or reports its own syntax error
 		return
 	}
+	if len(r.args) > maxBlockingArguments {
+		c.rejectTooManyAwaitedKeys(r)
+		return
+	}
 	keys := r.keys()
 	if !c.account.reserve(len(keys)*readOverhead, essential) {
 		c.rejectCommand(r, resp.ErrBuffersFull)
@@ -58,7 +62,9 @@ func (c *conn) blockingRead(r request) {
 
 // awaitEntries tries the read at the start, after each signal or temporary failure, and at the deadline.
 func (c *conn) awaitEntries(read *streamRead) (keyspace.Reply, error) {
-	remove := c.ensureKeyspaceEventHub().readers.add(read.waiter)
+	readers := &c.ensureKeyspaceEventHub().readers
+	var remove func()
+	c.inTurnIfMany(len(read.keys), func() { remove = readers.add(read.waiter) })
 	defer remove()
 	defer c.setBlocked(false)
 	null := keyspace.Reply{Kind: keyspace.KindNullArray}

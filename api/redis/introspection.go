@@ -15,7 +15,7 @@ func introspectionCommands() []commandSpec {
 		{name: "command|count", arity: 2, run: (*conn).commandCount},
 		// redis-cli requests help texts; there are none
 		{name: "command|docs", arity: -2, run: constantReply(keyspace.Map())},
-		{name: "command|getkeys", arity: -3, run: (*conn).commandGetKeys},
+		{name: "command|getkeys", arity: -3, flags: buildsReport, run: (*conn).commandGetKeys},
 		{name: "command|info", arity: -2, flags: buildsReport, run: (*conn).commandInfo},
 		{name: "command|list", arity: -2, flags: buildsReport, run: (*conn).commandList},
 	}

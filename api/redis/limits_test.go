@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -92,9 +93,14 @@ func TestAuth_RejectsLongUserName(t *testing.T) {
 	h := start(t)
 	key, padded := h.secret.Reveal(), "shop"+strings.Repeat(" ", 1000)
 	for _, args := range [][]string{{"AUTH", padded, key}, {"HELLO", "3", "AUTH", padded, key}} {
-		if got := h.dial().do(args...); !strings.HasPrefix(got, "-WRONGPASS") {
-			t.Errorf("%s: got %s, want WRONGPASS", args[0], got)
+		c := h.dial()
+		for range resp.MaxLoginAttempts {
+			if got := c.do(args...); !strings.HasPrefix(got, "-WRONGPASS") {
+				t.Errorf("%s: got %s, want WRONGPASS", args[0], got)
+			}
 		}
+		c.send("PING\r\n")
+		c.expect(closed)
 	}
 }
 

@@ -119,6 +119,13 @@ func (c *conn) configSet(r request) (keyspace.Reply, error) {
 	return keyspace.OK(), err
 }
 
+const (
+	// maxSettingBytes is far more than all event classes. The value is parsed outside the application's slots.
+	maxSettingBytes = 512
+
+	errSettingTooLarge keyspace.Error = keyspace.CodeTooLarge + " the value of a setting cannot exceed 512 bytes"
+)
+
 // parseConfigSet returns the canonical value of notify-keyspace-events, the only setting that clients can change.
 func parseConfigSet(args []string) (string, error) {
 	// event class flags, in the order in which Redis prints them
@@ -128,6 +135,8 @@ func parseConfigSet(args []string) (string, error) {
 		return "", keyspace.ErrSyntax
 	case len(args) > 2 || resp.LowerName(args[0]) != keyspace.NotifySetting:
 		return "", unsupportedError("CONFIG SET (except " + keyspace.NotifySetting + ")")
+	case len(args[1]) > maxSettingBytes:
+		return "", errSettingTooLarge
 	case strings.Trim(args[1], "A"+all+others+unsupported) != "":
 		return "", keyspace.Error("ERR CONFIG SET failed (possibly related to argument '" + keyspace.NotifySetting +
 			"') - Invalid event class character. Use 'A" + all + others + "'.")

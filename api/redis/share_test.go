@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -102,13 +103,16 @@ func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {
 	h := start(t, func(c *redis.Config) { c.RequestTimeout = 200 * time.Millisecond })
 	h.server.HoldReportSlot(t, "shop")
 	shop, blog := h.open(), h.otherApplication().open()
-	for _, report := range []string{"INFO", "COMMAND", "COMMAND INFO get", "COMMAND LIST", "CLIENT LIST", "CONFIG GET x"} {
+	for _, report := range []string{
+		"INFO", "COMMAND", "COMMAND INFO get", "COMMAND LIST", "COMMAND GETKEYS get k", "CLIENT LIST", "CONFIG GET x",
+	} {
 		shop.play("-LOADING …", report)
 		if reply := blog.line(report); strings.HasPrefix(reply, "-") {
 			t.Errorf("%s of another application: got %s", report, reply)
 		}
 	}
 	blog.play("-TOOLARGE …", "CONFIG GET "+strings.Repeat("* ", 1000))
+	blog.play("-TOOLARGE …", "CONFIG SET notify-keyspace-events "+strings.Repeat("g", 1000))
 }
 
 func TestReports_WaitForTheirApplicationsProcessors(t *testing.T) {
@@ -170,4 +174,28 @@ func TestConnections_EvictedOneStopsWaitingForItsTurn(t *testing.T) {
 		h.open().send(strings.Repeat("PING\r\n", 100))
 	}
 	testutil.Eventually(t, "evicted connections to end", func() bool { return h.server.CountServedConnections() <= 16 })
+}
+
+func TestBlocking_ManyKeysWaitForTheirApplicationsTurn(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	release := h.server.HoldParseSlots("shop")
+	many, few := h.open(), h.open()
+	many.send("BLPOP " + strings.Repeat("jobs ", 100) + "0\r\n")
+	few.play(":1", "RPUSH jobs first")
+	few.play(`["jobs" "first"]`, "BLPOP jobs 1")
+	few.play(":1", "RPUSH jobs second")
+	release()
+	many.expect(`["jobs" "second"]`)
+}
+
+func TestBlocking_RejectsTooManyArguments(t *testing.T) {
+	t.Parallel()
+	c := start(t).open()
+	arguments := slices.Repeat([]string{"1"}, 20_000) // a key, an ID or a timeout
+	for _, command := range [][]string{{"BLPOP"}, {"XREAD", "BLOCK", "1", "STREAMS"}} {
+		if got := c.do(append(command, arguments...)...); !strings.HasPrefix(got, "-TOOLARGE a blocking command") {
+			t.Errorf("%s: got %s, want TOOLARGE", command[0], got)
+		}
+	}
 }

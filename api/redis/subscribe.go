@@ -90,19 +90,17 @@ func (c *conn) planSubscriptionChanges(
 			keyspaceEventHub: c.ensureKeyspaceEventHub(), keyspace: c.keyspace, transport: &c.transport,
 		}
 	}
-	if len(names) >= longPipeline {
-		c.beginTurn()
-		defer c.endTurn()
-	}
-	seen := map[string]bool{}
-	counts = make([]int32, len(names))
-	for i, name := range names {
-		if !seen[name] && c.subscriber.topics[kind].contains(name) == (delta < 0) {
-			seen[name] = true
-			changed = append(changed, name)
+	c.inTurnIfMany(len(names), func() {
+		seen := map[string]bool{}
+		counts = make([]int32, len(names))
+		for i, name := range names {
+			if !seen[name] && c.subscriber.topics[kind].contains(name) == (delta < 0) {
+				seen[name] = true
+				changed = append(changed, name)
+			}
+			counts[i] = int32(c.subscriber.subscriptionCount() + delta*len(changed))
 		}
-		counts[i] = int32(c.subscriber.subscriptionCount() + delta*len(changed))
-	}
+	})
 	return changed, counts
 }
 
@@ -155,7 +153,8 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 func (kind topicKind) unsubscribe(c *conn, r subscriptionBatch) {
 	names := r.args
 	if len(names) == 0 && c.subscriber != nil {
-		names = slices.Sorted(c.subscriber.topics[kind].all())
+		topics := &c.subscriber.topics[kind]
+		c.inTurnIfMany(topics.len(), func() { names = slices.Sorted(topics.all()) })
 	}
 	removed, counts := c.planSubscriptionChanges(kind, names, -1)
 	if len(removed) > 0 {

@@ -8,6 +8,8 @@ import (
 const (
 	// longPipeline is the number of commands in one read from which a connection parses in turns.
 	longPipeline = 16
+	// manyArguments cost about as much as a long pipeline, if each becomes an entry of a map.
+	manyArguments = 32
 	// crowd is the number of an application's connections above which each read takes a turn. A shorter pipeline may
 	// never wait otherwise, for example if all its commands are rejected.
 	crowd = 128
@@ -40,6 +42,16 @@ func (c *conn) noteCommand() {
 	if c.parsed >= longPipeline {
 		c.beginTurn()
 	}
+}
+
+// inTurnIfMany runs work on that many arguments, which must not block. A client can complete hundreds of large commands
+// at once, long after their parsing.
+func (c *conn) inTurnIfMany(arguments int, work func()) {
+	if arguments >= manyArguments {
+		c.beginTurn()
+		defer c.endTurn()
+	}
+	work()
 }
 
 // beginTurn waits for a slot. The wait rejects nothing: it only leaves the commands unread. The connection must call

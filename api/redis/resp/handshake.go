@@ -33,7 +33,7 @@ func ParseAuth(args []string) (Login, error) {
 	case len(args) == 1, len(args) == 2 && args[0] == "default": // sent by libraries that were given no user name
 		return Login{Password: args[len(args)-1]}, nil
 	case len(args) == 2 && len(args[0]) > maxLabelBytes:
-		return Login{}, ErrWrongPass
+		return Login{}, nil // fails and counts like any other wrong credentials
 	case len(args) == 2:
 		return Login{User: args[0], Password: args[1]}, nil
 	}
