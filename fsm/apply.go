@@ -14,9 +14,9 @@ import (
 // is consistent whenever the lock is released, and each command or Redis transaction is atomic.
 const (
 	commandsPerLock               = 32
-	removalsPerLock               = 8
+	removalsPerLock               = 8       // calls of removeNext
 	workPerLock     keyspace.Work = 250_000 // see ApplyResult.Work
-	// removalsPerYield is how many sessions an entry removes before it yields the processor: about 0.25 ms of work.
+	// removalsPerYield is how often an entry calls removeNext before it yields the processor: about 0.25 ms of work.
 	removalsPerYield = 64
 )
 

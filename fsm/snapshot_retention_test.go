@@ -329,3 +329,25 @@ func TestSnapshot_AllocatesNothingPerElement(t *testing.T) {
 		t.Errorf("got %.0f allocations for %d elements", allocations, elements)
 	}
 }
+
+// It is not parallel, because it counts the allocations of the process.
+func TestRestore_BuildsNoCollectionOfSessionKey(t *testing.T) {
+	const members = 2000
+	allocationsWith := func(n int) float64 {
+		a := newShop(t, fsm.Options{})
+		args := []string{sessionKey(1)}
+		for i := range n {
+			args = append(args, fmt.Sprintf("%040d", i)) // together too long to be compressed
+		}
+		a.done(operation("sadd", args...))
+		snapshot := snapshotOf(t, a.m)
+		return testing.AllocsPerRun(1, func() {
+			if err := fsm.New(fsm.Options{}).Restore(bytes.NewReader(snapshot)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	if further := allocationsWith(members) - allocationsWith(1); further > members/50 {
+		t.Errorf("got %.0f further allocations for %d members", further, members)
+	}
+}
