@@ -21,7 +21,7 @@ const (
 	// probeTimeout is how long a woken client's socket is read to detect a disconnect before the pop.
 	probeTimeout = 200 * time.Microsecond
 	// maxBlockingArguments bounds the time for which a client locks the wait queues, and thus apply. A pop with that many
-	// keys already exceeds the work limit.
+	// distinct keys already exceeds the work limit.
 	maxBlockingArguments = 16 << 10
 
 	errTooManyAwaitedKeys keyspace.Error = keyspace.CodeTooLarge + " a blocking command cannot exceed 16384 arguments"
