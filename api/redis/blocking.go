@@ -153,6 +153,7 @@ func (c *conn) awaitRetrySignal(w *waiter) error {
 	for !c.shouldStopBlocking() {
 		deadline, due := w.deadline, w.signaled.Load() || deadlinePassed(w.deadline)
 		if due {
+			c.awaitIOTurnInCrowd() // one write or deadline can wake all of them
 			t.woken.Store(false)
 			deadline = time.Now().Add(probeTimeout)
 		} else if c.subscriber != nil && c.subscriber.backlog.Load() > 0 {

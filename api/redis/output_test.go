@@ -95,6 +95,24 @@ func TestInput_OfCrowdTakesTurns(t *testing.T) {
 	}
 }
 
+func TestBlocking_WakeUpInCrowdTakesTurn(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetYield(func() { turns.Add(1) })
+	for range 128 {
+		h.open()
+	}
+	c := h.open()
+	for _, command := range []string{"BLPOP jobs 0.5", "XREAD BLOCK 500 STREAMS log $"} {
+		turns.Store(0)
+		c.play("null array", command)
+		if got := turns.Load(); got < 2 {
+			t.Errorf("%s: got %d turns, want one for the input and one for the timeout", command, got)
+		}
+	}
+}
+
 func TestDisconnect_OfCrowdTakesTurn(t *testing.T) {
 	t.Parallel()
 	h := start(t)

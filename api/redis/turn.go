@@ -31,7 +31,13 @@ func (c *conn) noteRead(bytes int) {
 	case bytes > resp.BufferSize:
 	case bytes > resp.BufferSize/2:
 		c.beginTurn()
-	case c.releaseTurn == nil && c.app != nil && c.app.connectionCount() > crowd:
+	case c.releaseTurn == nil:
+		c.awaitIOTurnInCrowd()
+	}
+}
+
+func (c *conn) awaitIOTurnInCrowd() {
+	if c.app != nil && c.app.connectionCount() > crowd {
 		c.awaitIOTurn()
 	}
 }
