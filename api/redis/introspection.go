@@ -40,8 +40,18 @@ func (c *conn) commandList(r request) (keyspace.Reply, error) {
 	return keyspace.Array(bulkReplies(names...)...), nil
 }
 
+const (
+	// maxDescribedCommands exceeds the number of commands and subcommands in Redis 8. Each has a reply of a dozen elements.
+	maxDescribedCommands = 1024
+
+	errTooManyCommandNames keyspace.Error = keyspace.CodeTooLarge + " COMMAND INFO cannot exceed 1024 names"
+)
+
 func (c *conn) commandInfo(r request) (keyspace.Reply, error) {
 	names := r.args
+	if len(names) > maxDescribedCommands {
+		return keyspace.Reply{}, errTooManyCommandNames
+	}
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(c.server.commands))
 	}

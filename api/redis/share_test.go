@@ -111,6 +111,7 @@ func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {
 			t.Errorf("%s of another application: got %s", report, reply)
 		}
 	}
+	blog.play("-TOOLARGE …", "COMMAND INFO"+strings.Repeat(" x", 1025))
 	blog.play("-TOOLARGE …", "CONFIG GET "+strings.Repeat("* ", 1000))
 	blog.play("-TOOLARGE …", "CONFIG SET notify-keyspace-events "+strings.Repeat("g", 1000))
 }

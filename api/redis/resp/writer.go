@@ -18,12 +18,13 @@ var (
 	lineBreaks   = strings.NewReplacer("\r", " ", "\n", " ")
 )
 
-// Writer encodes replies. It holds a buffer only from a reply until the next flush. It ignores write errors, which the
-// underlying writer must record.
+// Writer encodes replies. It holds a buffer only from a reply until the next flush. After a write error, which the
+// underlying writer must record, it encodes no further elements.
 type Writer struct {
 	To     io.Writer
 	RESP3  bool
 	buffer *bufio.Writer
+	err    error // of the last write to the buffer
 }
 
 // Flush writes the buffered replies and releases the buffer.
@@ -41,7 +42,7 @@ func (w *Writer) write(s string) {
 		w.buffer = writeBuffers.Get().(*bufio.Writer)
 		w.buffer.Reset(w.To)
 	}
-	_, _ = w.buffer.WriteString(s)
+	_, w.err = w.buffer.WriteString(s)
 }
 
 func (w *Writer) writeLine(prefix, s string) {
@@ -63,6 +64,9 @@ func (w *Writer) writeBulk(prefix, s string) {
 func (w *Writer) writeAggregate(prefix string, n int, elems []keyspace.Reply) {
 	w.writeInt(prefix, int64(n))
 	for _, e := range elems {
+		if w.err != nil {
+			return
+		}
 		w.WriteReply(e)
 	}
 }
@@ -131,6 +135,9 @@ func (w *Writer) writeRESP3(r keyspace.Reply) {
 func (w *Writer) writePairs(elems []keyspace.Reply) {
 	w.writeInt("*", int64(len(elems)/2))
 	for pair := range slices.Chunk(elems, 2) {
+		if w.err != nil {
+			return
+		}
 		w.writeAggregate("*", len(pair), pair)
 	}
 }
