@@ -35,6 +35,7 @@ type Core struct {
 	largeCommands *fairqueue.Semaphore // one slot for each of two senders
 	querySlots    *fairqueue.Semaphore
 	shed          *shedCounts
+	writes        atomic.Int64 // calls of Submit in progress
 	touches       *touchQueue
 	historyName   atomic.Pointer[historyIDCache]
 	lastToken     atomic.Pointer[indexToken]

@@ -65,6 +65,10 @@ func (c *Core) CheckLogAvailable() error {
 	return contract.ErrStarting(why)
 }
 
+// maxUnpacedWrites can be in progress at a node before each takes a turn after its commit. One commit can otherwise
+// release thousands of requests, whose responses would run ahead of Raft's heartbeats.
+const maxUnpacedWrites = 512
+
 // Submit sends a command through the log. If the state machine rejects it, Submit returns that error with the entry's
 // index. The command may have up to fsm.MaxCommandBytes.
 func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
@@ -75,8 +79,14 @@ func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Resul
 	if command.SizeVT() > c.config.CommandBytes {
 		submit = c.submitOversizedCommand
 	}
+	c.writes.Add(1)
+	defer c.writes.Add(-1)
 	result, index, err := submit(ctx, command)
-	if errors.Is(err, fairqueue.ErrShed) && command.GetTransact() == nil { // package kv counts transactions
+	isShed := errors.Is(err, fairqueue.ErrShed)
+	if !isShed && c.writes.Load() > maxUnpacedWrites {
+		_ = contract.TakeTurn(ctx) // the caller must learn the outcome even without a turn
+	}
+	if isShed && command.GetTransact() == nil { // package kv counts transactions
 		c.CountShed(batching.FlowOf(command, c.fsm).Owner)
 	}
 	return result, index, err
