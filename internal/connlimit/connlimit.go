@@ -31,7 +31,7 @@ type Limits struct {
 	// PerSubnet is the maximum from one subnet (IPv4 /24, IPv6 /48). 0 means Total.
 	PerSubnet int
 	// Trusted reports whether an address, such as a load balancer's, is exempt from PerSubnet. Its connections are evicted
-	// last. nil trusts no address.
+	// last, while those of all such addresses leave an eighth of Total to others. nil trusts no address.
 	Trusted func(netip.Addr) bool
 	// StalledWrite is how long a write may block before its connection counts as idle. 0 means forever.
 	StalledWrite time.Duration
@@ -82,6 +82,7 @@ type Limiter struct {
 	forwarded   forwardedRequests
 	requests    int                // connections with isRequest
 	allocations counts[netip.Addr] // connections by Conn.allocation
+	proxies     counts[subnetKey]  // connections of the trusted subnets
 	shares      portShares
 }
 
@@ -275,15 +276,7 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 			return nil, false
 		}
 	case int(lim.open.Load()) >= lim.limits.Total:
-		victim = lim.forwarded.victim(lim.limits.Total)
-		if victim == nil {
-			client := newOccupancy(&lim.allocations, lim.sharedAllocation(*c.key.Load()), subnet.Len())
-			victim = lim.chooseVictimOnFullPortLocked(client)
-		}
-		if victim == nil {
-			victim = lim.chooseVictimLocked(subnet)
-		}
-		if victim == nil {
+		if victim = lim.chooseVictimOnFullPortLocked(c, subnet); victim == nil {
 			return nil, false
 		}
 	}
@@ -307,6 +300,9 @@ func (lim *Limiter) enlistLocked(c *Conn) {
 	}
 	c.subnet = lim.subnets[key]
 	c.inSubnet = c.subnet.PushBack(c)
+	if c.isProxy() {
+		lim.proxies.add(key, 1)
+	}
 	lim.setAllocationLocked(c, clientnet.Allocation(key.subnet))
 	lim.moveToBackLocked(c)
 }
@@ -347,6 +343,9 @@ func (lim *Limiter) delistLocked(c *Conn) {
 		return
 	}
 	c.subnet.Remove(c.inSubnet)
+	if c.isProxy() {
+		lim.proxies.add(*c.key.Load(), -1)
+	}
 	if c.subnet.Len() == 0 {
 		delete(lim.subnets, *c.key.Load())
 	}

@@ -16,3 +16,14 @@ func (c *counts[K]) add(key K, n int) {
 		delete(c.byKey, key)
 	}
 }
+
+// largest returns a key with the highest count, or the zero key if there is none.
+func (c *counts[K]) largest() (largest K) {
+	most := 0
+	for key, n := range c.byKey {
+		if n > most {
+			largest, most = key, n
+		}
+	}
+	return largest
+}

@@ -94,12 +94,40 @@ func TestProxy_FinishedRequestsAndStreamsDoNotCountAsTheirClients(t *testing.T) 
 	t.Parallel()
 	finish := func(c *connlimit.Conn) { c.SetInUse(false) }
 	for _, end := range []func(*connlimit.Conn){finish, (*connlimit.Conn).AllowLongUse} {
-		p := newProxyPort(t, 41)
+		p := newProxyPort(t, 50)
 		for _, c := range p.beginRequests("application", "203.0.113.1", 40) {
 			end(c)
 		}
-		p.connect("direct", "192.0.2.1")
+		for i := range 10 {
+			p.connect(fmt.Sprint("direct ", i), "192.0.2.1")
+		}
 		p.connect("new", proxyAddress)
-		p.wantClosed("direct")
+		p.wantClosed("direct 0")
 	}
+}
+
+func TestProxy_LeavesEighthOfPortToDirectClients(t *testing.T) {
+	t.Parallel()
+	p := newProxyPort(t, 16)
+	p.connect("other proxy", "10.0.1.1")
+	for i := range 14 {
+		p.connect(fmt.Sprint("pool ", i), proxyAddress)
+	}
+	p.connect("waiting", proxyAddress).BeginWait()
+	p.connect("probe", "192.0.2.1")
+	p.connect("service", "192.0.2.2")
+	p.connect("new", proxyAddress)
+	p.wantClosed("waiting", "pool 0", "pool 1")
+}
+
+func TestProxy_KeepsItsShareBesideDirectFlood(t *testing.T) {
+	t.Parallel()
+	p := newProxyPort(t, 16)
+	for i := range 14 {
+		p.connect(fmt.Sprint("pool ", i), proxyAddress)
+	}
+	for i := range 4 {
+		p.connect(fmt.Sprint("flood ", i), "198.51.100.1")
+	}
+	p.wantClosed("flood 0", "flood 1")
 }

@@ -39,11 +39,46 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 	return idle && now.Sub(c.added) >= lim.limits.MinAge
 }
 
-// chooseVictimOnFullPortLocked makes room for a new connection of a client, or returns nil.
+// directDivisor keeps an eighth of Limits.Total for direct clients, such as probes. One client of a trusted proxy can
+// make it open any number of connections.
+const directDivisor = 8
+
+// chooseVictimOnFullPortLocked makes room for a new connection from subnet, or returns nil.
+func (lim *Limiter) chooseVictimOnFullPortLocked(c *Conn, subnet *list.List) *Conn {
+	total := lim.limits.Total
+	if victim := lim.forwarded.victim(total); victim != nil {
+		return victim
+	}
+	proxies := lim.proxies.total
+	if c.isProxy() {
+		proxies++
+	}
+	if reserve := total / directDivisor; reserve > 0 && proxies > total-reserve {
+		if victim := lim.chooseProxyVictimLocked(); victim != nil || c.isProxy() {
+			return victim
+		}
+	}
+	client := newOccupancy(&lim.allocations, lim.sharedAllocation(*c.key.Load()), subnet.Len())
+	if victim := lim.chooseUnprotectedVictimLocked(client); victim != nil {
+		return victim
+	}
+	return lim.chooseVictimLocked(subnet)
+}
+
+// chooseProxyVictimLocked prefers a connection that has lost its protection to one of the largest trusted subnet. A
+// trusted subnet must have a connection.
+func (lim *Limiter) chooseProxyVictimLocked() *Conn {
+	if victim := lim.chooseVictimAmongLocked(&lim.all, (*Conn).isProxy); victim != nil {
+		return victim
+	}
+	return lim.chooseVictimLocked(lim.subnets[lim.proxies.largest()])
+}
+
+// chooseUnprotectedVictimLocked makes room for a new connection of a client, or returns nil.
 //
 // A flood that repeats each evicted request soon has no slow ones, and the only idle connections are those of
 // other clients. So a much smaller client displaces any request of the largest, and a similar one only a slow request.
-func (lim *Limiter) chooseVictimOnFullPortLocked(client occupancy) *Conn {
+func (lim *Limiter) chooseUnprotectedVictimLocked(client occupancy) *Conn {
 	const muchMore = 2
 	idle, busy := lim.chooseIdleVictimLocked(), lim.findDominantRequestLocked()
 	switch {
