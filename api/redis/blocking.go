@@ -20,8 +20,8 @@ const (
 	readOverhead = 512
 	// probeTimeout is how long a woken client's socket is read to detect a disconnect before the pop.
 	probeTimeout = 200 * time.Microsecond
-	// maxBlockingArguments bounds the time for which a client locks the wait queues, and thus apply. A pop with that many
-	// distinct keys already exceeds the work limit.
+	// maxBlockingArguments bounds the keys that a client indexes under a lock for which apply waits. A pop with that
+	// many distinct keys already exceeds the work limit.
 	maxBlockingArguments = 16 << 10
 
 	errTooManyAwaitedKeys keyspace.Error = keyspace.CodeTooLarge + " a blocking command cannot exceed 16384 arguments"
@@ -150,10 +150,11 @@ func (c *conn) wrongTypeErrorIfUnblocked(ctx context.Context, w *waiter) error {
 // input, because a disconnect can be detected only after all earlier input has been read.
 func (c *conn) awaitRetrySignal(w *waiter) error {
 	t, scratch := &c.transport, make([]byte, smallChunk)
+	takeTurn := sync.OnceFunc(c.awaitIOTurnInCrowd) // one write or deadline can wake the whole crowd
 	for !c.shouldStopBlocking() {
 		deadline, due := w.deadline, w.signaled.Load() || deadlinePassed(w.deadline)
 		if due {
-			c.awaitIOTurnInCrowd() // one write or deadline can wake all of them
+			takeTurn()
 			t.woken.Store(false)
 			deadline = time.Now().Add(probeTimeout)
 		} else if c.subscriber != nil && c.subscriber.backlog.Load() > 0 {

@@ -50,8 +50,8 @@ func (c *conn) noteCommand() {
 	}
 }
 
-// inTurnIfMany runs work on that many arguments, which must not block. A client can complete hundreds of large commands
-// at once, long after their parsing.
+// inTurnIfMany runs work on that many arguments, which must not wait for a client or the cluster. A client can complete
+// hundreds of large commands at once, long after their parsing.
 func (c *conn) inTurnIfMany(arguments int, work func()) {
 	if arguments >= manyArguments {
 		c.beginTurn()
