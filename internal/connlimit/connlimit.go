@@ -31,7 +31,7 @@ type Limits struct {
 	// PerSubnet is the maximum from one subnet (IPv4 /24, IPv6 /48). 0 means Total.
 	PerSubnet int
 	// Trusted reports whether an address, such as a load balancer's, is exempt from PerSubnet. Its connections are evicted
-	// last, while those of all such addresses leave an eighth of Total to others. nil trusts no address.
+	// last, while the unpinned ones of all such addresses leave an eighth of Total. nil trusts no address.
 	Trusted func(netip.Addr) bool
 	// StalledWrite is how long a write may block before its connection counts as idle. 0 means forever.
 	StalledWrite time.Duration

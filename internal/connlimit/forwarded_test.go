@@ -131,3 +131,13 @@ func TestProxy_KeepsItsShareBesideDirectFlood(t *testing.T) {
 	}
 	p.wantClosed("flood 0", "flood 1")
 }
+
+func TestProxy_ReplacesItsIdleConnectionBesideBusyProxy(t *testing.T) {
+	t.Parallel()
+	p := newProxyPort(t, 16)
+	p.connect("probe", "192.0.2.1")
+	p.beginRequests("busy proxy", "203.0.113.1", 14)
+	p.connect("idle", "10.0.1.1")
+	p.connect("new", "10.0.1.1")
+	p.wantClosed("idle")
+}

@@ -54,8 +54,11 @@ func (lim *Limiter) chooseVictimOnFullPortLocked(c *Conn, subnet *list.List) *Co
 		proxies++
 	}
 	if reserve := total / directDivisor; reserve > 0 && proxies > total-reserve {
-		if victim := lim.chooseProxyVictimLocked(); victim != nil || c.isProxy() {
+		if victim := lim.chooseProxyVictimLocked(); victim != nil {
 			return victim
+		}
+		if c.isProxy() {
+			return lim.chooseVictimLocked(subnet)
 		}
 	}
 	client := newOccupancy(&lim.allocations, lim.sharedAllocation(*c.key.Load()), subnet.Len())
