@@ -163,12 +163,12 @@ func (rt *router) writeError(c echo.Context, requestID string, err error) sessio
 	if c.Response().Committed {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
-	if status >= http.StatusServiceUnavailable && !isProbe(c.Path()) {
-		rt.awaitFailureTurn(c.Request())
+	if status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout {
+		rt.paceUnavailable(c.Request(), c.Path())
 	}
 	switch m := rt.mounted[c.Path()]; {
 	case isCanceled(c.Request()) && errors.Is(err, fairqueue.ErrShed):
-		err = c.NoContent(status) // a client that leaves gives up its turn, and must not get a page rendered without one
+		err = c.NoContent(status) // saves rendering a page for a client that has left
 	case m != nil:
 		err = rt.writeProtocolError(c, m, status, public, err)
 	case forwarded:

@@ -23,14 +23,24 @@ func (rt *router) paceRejection(r *http.Request, code session.Code) {
 	done := httpx.WaitForClient(r)
 	defer done()
 	if rt.rejections.Pause(r.Context()) {
-		rt.awaitFailureTurn(r)
+		rt.awaitFailureTurn(r, rt.failureTurns)
+	}
+}
+
+// paceUnavailable precedes the responses 503 and 504.
+func (rt *router) paceUnavailable(r *http.Request, route string) {
+	switch {
+	case isCheck(r.Method, route): // a busy service must get its errors as fast as its results
+		rt.awaitFailureTurn(r, rt.checkTurns)
+	case !isProbe(route):
+		rt.awaitFailureTurn(r, rt.failureTurns)
 	}
 }
 
 // awaitFailureTurn precedes the response to a request whose wait has failed. Timeouts and disconnects can end thousands
-// of waits at once. The turns have their own slots, so that no request waits behind the failures of others.
-func (rt *router) awaitFailureTurn(r *http.Request) {
+// of waits at once. The wait has no deadline, which would do the same.
+func (rt *router) awaitFailureTurn(r *http.Request, turns *requestTurns) {
 	contract.ReleaseRequestSlots(r.Context())
-	take := rt.failureTurns.begin(rt.subnetOf(r), rt.server.yield)
+	take := turns.begin(rt.subnetOf(r), rt.server.yield)
 	_ = take(httpx.ConnContext(r)) // fails only if the connection is closed
 }

@@ -41,8 +41,8 @@ type router struct {
 	rejections   fairqueue.RejectionPacer // of direct clients without a key
 	turns        *requestTurns            // of requests other than checks and probes
 	checkTurns   *requestTurns
-	failureTurns *requestTurns
-	checks       atomic.Int64 // in progress
+	failureTurns *requestTurns // separate, so that no request waits behind the error responses of others
+	checks       atomic.Int64  // in progress
 	shedLog      loglimit.Limiter
 }
 

@@ -14,8 +14,8 @@ import (
 )
 
 // A short request can cost milliseconds, for example for a signature. So every request except a check or a probe
-// takes a turn whenever it becomes runnable: once it is complete, and after each read index. Routes need no code for
-// that.
+// takes a turn whenever it becomes runnable: once it is complete, after each read index, after a commit of very many
+// writes, and after a failed wait (rejections.go). Routes need no code for that.
 //
 // A check is cheap, but most of its work follows its read index, which could put thousands in front of Raft's
 // heartbeats. So while many checks are in progress, further ones take a turn after their read index.
