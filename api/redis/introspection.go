@@ -41,7 +41,7 @@ func (c *conn) commandList(r request) (keyspace.Reply, error) {
 }
 
 const (
-	// maxDescribedCommands exceeds the number of commands and subcommands in Redis 8. Each has a reply of a dozen elements.
+	// maxDescribedCommands exceeds the number of commands and subcommands in Redis 8. Each reply has ten elements.
 	maxDescribedCommands = 1024
 
 	errTooManyCommandNames keyspace.Error = keyspace.CodeTooLarge + " COMMAND INFO cannot exceed 1024 names"

@@ -36,8 +36,8 @@ func WithoutDisconnect(request context.Context) (ctx context.Context, cancel con
 	}
 }
 
-// ConnContext returns a context that ends when the server closes the request's connection, but not when the client does.
-// Outside a limited listener, it is that of the request.
+// ConnContext returns a context that ends when the server closes the request's connection, but not when the client
+// does. Outside a limited listener, it is that of the request.
 func ConnContext(r *http.Request) context.Context {
 	if conn, ok := r.Context().Value(limitedConnKey{}).(*connlimit.Conn); ok {
 		return conn.Context()

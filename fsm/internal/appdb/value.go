@@ -94,8 +94,8 @@ func countElements(blob string) (count int) {
 	return count
 }
 
-// isValidValue reports whether a stored form may enter the state. It neither decompresses nor builds anything, so that a
-// restart is fast: a value that turns out to be malformed fails the commands that read it.
+// isValidValue reports whether a stored form may enter the state. It neither decompresses nor builds anything, so that
+// a restart is fast: a value that turns out to be malformed fails the commands that read it.
 func isValidValue(v compress.Value) bool {
 	return v.HasValidHeader() && len(v) <= maxValueBlob && blobValueType(v.Tag()).Valid()
 }
