@@ -2,6 +2,8 @@ package api_test
 
 import (
 	"context"
+	"net"
+	"net/http/httptest"
 	"net/netip"
 	"runtime"
 	"sync"
@@ -11,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -79,6 +83,48 @@ func TestFailures_TakeTurnsWithoutHoldingSlots(t *testing.T) {
 		}
 		close(idle)
 		clients.Wait()
+	})
+}
+
+// A client can leave on thousands of connections at once. An evicted connection counts towards no limit.
+func TestFailures_AwaitTurnUntilServerClosesConnection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newProxiedFixture(t, func(*api.Config) {})
+		h.service.SetHook(func(context.Context, string, contract.Call) error { return contract.ErrNoQuorum() })
+		idle := make(chan struct{})
+		var others sync.WaitGroup
+		defer others.Wait()
+		defer close(idle)
+		h.server.SetYield(func() { <-idle })
+		check := func(ctx context.Context) {
+			r := httptest.NewRequestWithContext(ctx, "GET", "/v1/session", nil)
+			r.Header.Set("Authorization", "Bearer "+h.trusted.Reveal())
+			h.server.Handler(false).ServeHTTP(httptest.NewRecorder(), r)
+		}
+		for range 8 + runtime.GOMAXPROCS(0) { // they take all slots
+			others.Go(func() { check(t.Context()) })
+		}
+		synctest.Wait()
+
+		raw, _ := net.Pipe()
+		conn := connlimit.New(connlimit.Limits{Total: 1}).Add(raw)
+		ctx, disconnect := context.WithCancel(httpx.WithLimitedConn(t.Context(), conn))
+		disconnect()
+		var ended atomic.Bool
+		go func() {
+			check(ctx)
+			ended.Store(true)
+		}()
+		synctest.Wait()
+		if ended.Load() {
+			t.Error("the request of a client that has left took no turn")
+		}
+		conn.Close()
+		synctest.Wait()
+		if !ended.Load() {
+			t.Error("the request of a closed connection still waits")
+		}
 	})
 }
 
