@@ -95,14 +95,21 @@ func TestInput_OfCrowdTakesTurns(t *testing.T) {
 	}
 }
 
-func TestBlocking_WakeUpInCrowdTakesTurn(t *testing.T) {
-	t.Parallel()
+// startWithCrowd opens as many connections as need no turns, and counts the server's turns.
+func startWithCrowd(t *testing.T) (*fixture, *atomic.Int64) {
+	t.Helper()
 	h := start(t)
 	var turns atomic.Int64
 	h.server.SetYield(func() { turns.Add(1) })
 	for range 128 {
 		h.open()
 	}
+	return h, &turns
+}
+
+func TestBlocking_WakeUpInCrowdTakesTurn(t *testing.T) {
+	t.Parallel()
+	h, turns := startWithCrowd(t)
 	c := h.open()
 	for _, command := range []string{"BLPOP jobs 0.5", "XREAD BLOCK 500 STREAMS log $"} {
 		turns.Store(0)
@@ -115,12 +122,7 @@ func TestBlocking_WakeUpInCrowdTakesTurn(t *testing.T) {
 
 func TestDisconnect_OfCrowdTakesTurn(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	var turns atomic.Int64
-	h.server.SetYield(func() { turns.Add(1) })
-	for range 128 {
-		h.open()
-	}
+	h, turns := startWithCrowd(t)
 	last := h.open()
 	turns.Store(0)
 	_ = last.Close()
