@@ -38,7 +38,7 @@ func (rt *router) paceUnavailable(r *http.Request, route string) {
 }
 
 // awaitFailureTurn precedes the response to a request whose wait has failed. Timeouts and disconnects can end thousands
-// of waits at once. The wait has no deadline, which would do the same.
+// of waits at once. The turn has no deadline, because that would release them together again.
 func (rt *router) awaitFailureTurn(r *http.Request, turns *requestTurns) {
 	contract.ReleaseRequestSlots(r.Context())
 	take := turns.begin(rt.subnetOf(r), rt.server.yield)

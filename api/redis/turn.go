@@ -8,7 +8,7 @@ import (
 const (
 	// longPipeline is the number of commands in one read from which a connection parses in turns.
 	longPipeline = 16
-	// manyArguments cost about as much as a long pipeline, if each becomes an entry of a map.
+	// manyArguments is the number of keys or channels from which a command indexes them in a turn. It is an estimate.
 	manyArguments = 32
 	// crowd is the number of an application's connections above which each read takes a turn. A shorter pipeline may
 	// never wait otherwise, for example if all its commands are rejected.

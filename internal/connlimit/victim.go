@@ -68,8 +68,8 @@ func (lim *Limiter) chooseVictimOnFullPortLocked(c *Conn, subnet *list.List) *Co
 	return lim.chooseVictimLocked(subnet)
 }
 
-// chooseProxyVictimLocked prefers a connection that has lost its protection to one of the largest trusted subnet. A
-// trusted subnet must have a connection.
+// chooseProxyVictimLocked returns an unprotected connection of any proxy, or else an evictable one of the largest
+// trusted subnet, or nil. At least one trusted subnet must have a connection.
 func (lim *Limiter) chooseProxyVictimLocked() *Conn {
 	if victim := lim.chooseVictimAmongLocked(&lim.all, (*Conn).isProxy); victim != nil {
 		return victim

@@ -27,7 +27,8 @@ type Login struct {
 	Password string // a secret
 }
 
-// ParseAuth parses the arguments of AUTH [user] password. Its error is a reply.
+// ParseAuth parses the arguments of AUTH [user] password. Its error is a reply. A user name above 512 bytes yields
+// empty credentials, which the caller must reject.
 func ParseAuth(args []string) (Login, error) {
 	switch {
 	case len(args) == 1, len(args) == 2 && args[0] == "default": // sent by libraries that were given no user name
