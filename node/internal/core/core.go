@@ -34,6 +34,7 @@ type Core struct {
 
 	largeCommands *fairqueue.Semaphore // one slot for each of two senders
 	querySlots    *fairqueue.Semaphore
+	freshData     *poller
 	shed          *shedCounts
 	writes        atomic.Int64 // calls of Submit in progress
 	touches       *touchQueue
@@ -43,11 +44,13 @@ type Core struct {
 
 // New returns a Core for a state machine and the log that it applies.
 func New(c Config, m *fsm.Machine, l Log) *Core {
-	return &Core{
+	core := &Core{
 		config: c, fsm: m, log: l, touches: newTouchQueue(),
 		largeCommands: fairqueue.NewSemaphore(fsm.MaxStagedPerNode, "large writes"),
 		querySlots:    newQuerySlots(), shed: newShedCounts(c.Logger),
 	}
+	core.freshData = core.newFreshnessPoller()
+	return core
 }
 
 // Collectors returns the metrics of touches and shed requests.

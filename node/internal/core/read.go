@@ -17,7 +17,7 @@ import (
 // in docs/guarantees.md), and expiry may be at most one second late in total.
 const MinIndexFreshness = 800 * time.Millisecond
 
-// FreshnessPoll is how often a min_index read rechecks the staleness.
+// FreshnessPoll is how often a node rechecks the staleness while min_index reads wait.
 const FreshnessPoll = 25 * time.Millisecond
 
 // AwaitReadConsistency waits until this node may serve the call at the consistency that it requests. It fails during a
@@ -88,19 +88,32 @@ func (c *Core) readMinIndex(ctx context.Context, token session.LogPosition) (Rea
 	if err := c.log.WaitApplied(ctx, index); err != nil {
 		return ReadPoint{}, errMinIndexTimeout()
 	}
-	if err := contract.TakeTurn(ctx); err != nil {
-		return ReadPoint{}, err
-	}
 	for {
-		if age, known := c.log.Staleness(); known && age <= MinIndexFreshness && !c.isExpiryLagging() {
+		if err := contract.TakeTurn(ctx); err != nil {
+			return ReadPoint{}, err
+		}
+		if age, isFresh := c.freshness(); isFresh {
 			return ReadPoint{Index: c.log.AppliedIndex(), Age: age}, nil
 		}
-		select {
-		case <-time.After(FreshnessPoll):
-		case <-ctx.Done():
+		if err := c.freshData.wait(ctx); err != nil {
 			return ReadPoint{}, errMinIndexTimeout()
 		}
 	}
+}
+
+// freshness returns the staleness of this node's data, and whether a min_index read may use it.
+func (c *Core) freshness() (age time.Duration, isFresh bool) {
+	age, known := c.log.Staleness()
+	return age, known && age <= MinIndexFreshness && !c.isExpiryLagging()
+}
+
+// newFreshnessPoller returns the poller that all min_index reads share. Thousands of them wait during an election, and
+// their own polls would take the processors from it.
+func (c *Core) newFreshnessPoller() *poller {
+	return newPoller(func() bool {
+		_, isFresh := c.freshness()
+		return isFresh
+	}, FreshnessPoll)
 }
 
 // isExpiryLagging reports whether this node may still hold sessions that are well past their deadline. That can happen
