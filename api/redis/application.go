@@ -70,8 +70,10 @@ func (a *sharedApplicationState) removeConn(c *conn) {
 // connections returns the connections, oldest first.
 func (a *sharedApplicationState) connections() []*conn {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(a.conns), func(x, y *conn) int { return cmp.Compare(x.id, y.id) })
+	conns := slices.Collect(maps.Keys(a.conns))
+	a.mu.Unlock()
+	slices.SortFunc(conns, func(x, y *conn) int { return cmp.Compare(x.id, y.id) })
+	return conns
 }
 
 func (a *sharedApplicationState) connectionCount() int {

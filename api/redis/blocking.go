@@ -10,7 +10,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -20,11 +19,6 @@ const (
 	readOverhead = 512
 	// probeTimeout is how long a woken client's socket is read to detect a disconnect before the pop.
 	probeTimeout = 200 * time.Microsecond
-	// maxBlockingArguments bounds the keys that a client indexes under a lock for which apply waits. A pop with that
-	// many distinct keys already exceeds the work limit.
-	maxBlockingArguments = 16 << 10
-
-	errTooManyAwaitedKeys keyspace.Error = keyspace.CodeTooLarge + " a blocking command cannot exceed 16384 arguments"
 )
 
 // errRequeue makes a blocked RESP3 client leave the wait queues while its pub/sub messages are written, so that it
@@ -33,8 +27,8 @@ var errRequeue = errors.New("messages are pending")
 
 // blockingPop implements BLPOP and its relatives outside MULTI.
 func (c *conn) blockingPop(r request) {
-	if len(r.args) > maxBlockingArguments {
-		c.rejectTooManyAwaitedKeys(r)
+	if err := c.limitArguments(r, maxBlockingArguments); err != nil {
+		c.rejectCommand(r, err)
 		return
 	}
 	keys := r.keys()
@@ -66,11 +60,6 @@ func (c *conn) blockingPop(r request) {
 		reply, err = c.awaitPop(contract.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w, setDeadline)
 	}
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
-}
-
-func (c *conn) rejectTooManyAwaitedKeys(r request) {
-	c.keyspace.Report(session.IncidentTooLarge, commandDisplayName(r.command.name))
-	c.rejectCommand(r, errTooManyAwaitedKeys)
 }
 
 func (c *conn) newWaiter(valueType keyspace.Type, keys []string) *waiter {

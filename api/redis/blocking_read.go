@@ -37,8 +37,8 @@ func (c *conn) blockingRead(r request) {
 		c.enqueueCommand(r) // it does not block, or reports its own syntax error
 		return
 	}
-	if len(r.args) > maxBlockingArguments {
-		c.rejectTooManyAwaitedKeys(r)
+	if err := c.limitArguments(r, maxBlockingArguments); err != nil {
+		c.rejectCommand(r, err)
 		return
 	}
 	keys := r.keys()

@@ -9,7 +9,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // commandSpec describes one Redis command. If both run and handle are nil, the command is passed to the session
@@ -42,6 +41,7 @@ const (
 	batched        // can join a pipeline batch, because it does not depend on the outcome of earlier commands
 	buildsReport   // a few bytes make it build a large reply, so it waits for a slot of its application
 	hasCredentials // MONITOR and SLOWLOG hide its arguments
+	takesKeys      // exempt from maxConnectionArguments, so it must process its arguments in a slot
 )
 
 // request is a call of a command.
@@ -160,8 +160,8 @@ func (c *conn) validateRequest(r request, sizeErr, syntaxErr error) error {
 	case c.keyspace == nil && (r.command == nil || r.command.flags&beforeAuth == 0):
 		return errNoAuth
 	case sizeErr != nil:
-		if c.keyspace != nil && r.command != nil && !errors.Is(sizeErr, resp.ErrBuffersFull) {
-			c.keyspace.Report(session.IncidentTooLarge, commandDisplayName(r.command.name))
+		if !errors.Is(sizeErr, resp.ErrBuffersFull) {
+			c.reportTooLarge(r)
 		}
 		return sizeErr
 	case syntaxErr != nil:
@@ -176,6 +176,8 @@ func (c *conn) validateRequest(r request, sizeErr, syntaxErr error) error {
 	case c.subscriber != nil && !c.out.RESP3 && r.command.flags&whileSubscribed == 0:
 		return keyspace.Error("ERR Can't execute '" + r.command.name +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case r.command.run != nil && r.command.flags&takesKeys == 0:
+		return c.limitArguments(r, maxConnectionArguments)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func introspectionCommands() []commandSpec {
 		{name: "command|count", arity: 2, run: (*conn).commandCount},
 		// redis-cli requests help texts; there are none
 		{name: "command|docs", arity: -2, run: constantReply(keyspace.Map())},
-		{name: "command|getkeys", arity: -3, flags: buildsReport, run: (*conn).commandGetKeys},
+		{name: "command|getkeys", arity: -3, flags: buildsReport | takesKeys, run: (*conn).commandGetKeys},
 		{name: "command|info", arity: -2, flags: buildsReport, run: (*conn).commandInfo},
 		{name: "command|list", arity: -2, flags: buildsReport, run: (*conn).commandList},
 	}
@@ -40,18 +40,8 @@ func (c *conn) commandList(r request) (keyspace.Reply, error) {
 	return keyspace.Array(bulkReplies(names...)...), nil
 }
 
-const (
-	// maxDescribedCommands exceeds the number of commands and subcommands in Redis 8. Each reply has ten elements.
-	maxDescribedCommands = 1024
-
-	errTooManyCommandNames keyspace.Error = keyspace.CodeTooLarge + " COMMAND INFO cannot exceed 1024 names"
-)
-
 func (c *conn) commandInfo(r request) (keyspace.Reply, error) {
 	names := r.args
-	if len(names) > maxDescribedCommands {
-		return keyspace.Reply{}, errTooManyCommandNames
-	}
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(c.server.commands))
 	}

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -78,6 +79,7 @@ func keyspaceCommandsForConfigGet(args []string) []contract.Command {
 // configGet implements CONFIG GET for the Redis settings that have an equivalent in Hydrastore.
 func (c *conn) configGet(r request) (keyspace.Reply, error) {
 	if err := checkSettingPatterns(r.args); err != nil {
+		c.reportTooLarge(r)
 		return keyspace.Reply{}, err
 	}
 	app, config := c.keyspace.Application(), &c.server.config
@@ -116,6 +118,9 @@ func keyspaceCommandsForConfigSet(args []string) []contract.Command {
 
 func (c *conn) configSet(r request) (keyspace.Reply, error) {
 	_, err := parseConfigSet(r.args)
+	if errors.Is(err, errSettingTooLarge) {
+		c.reportTooLarge(r)
+	}
 	return keyspace.OK(), err
 }
 

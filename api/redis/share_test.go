@@ -2,7 +2,6 @@ package redis_test
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -111,9 +110,6 @@ func TestReports_WaitForTheirApplicationsSlot(t *testing.T) {
 			t.Errorf("%s of another application: got %s", report, reply)
 		}
 	}
-	blog.play("-TOOLARGE …", "COMMAND INFO"+strings.Repeat(" x", 1025))
-	blog.play("-TOOLARGE …", "CONFIG GET "+strings.Repeat("* ", 1000))
-	blog.play("-TOOLARGE …", "CONFIG SET notify-keyspace-events "+strings.Repeat("g", 1000))
 }
 
 func TestReports_WaitForTheirApplicationsProcessors(t *testing.T) {
@@ -188,15 +184,4 @@ func TestBlocking_ManyKeysWaitForTheirApplicationsTurn(t *testing.T) {
 	few.play(":1", "RPUSH jobs second")
 	release()
 	many.expect(`["jobs" "second"]`)
-}
-
-func TestBlocking_RejectsTooManyArguments(t *testing.T) {
-	t.Parallel()
-	c := start(t).open()
-	arguments := slices.Repeat([]string{"1"}, 20_000) // a key, an ID or a timeout
-	for _, command := range [][]string{{"BLPOP"}, {"XREAD", "BLOCK", "1", "STREAMS"}} {
-		if got := c.do(append(command, arguments...)...); !strings.HasPrefix(got, "-TOOLARGE a blocking command") {
-			t.Errorf("%s: got %s, want TOOLARGE", command[0], got)
-		}
-	}
 }

@@ -13,7 +13,7 @@ func transactionCommands() []commandSpec {
 		{name: "multi", arity: 1, flags: notQueued | batched, handle: (*conn).beginMulti},
 		{name: "exec", arity: 1, flags: notQueued | batched, handle: (*conn).handleExec},
 		{name: "discard", arity: 1, flags: notQueued, run: (*conn).handleDiscard},
-		{name: "watch", arity: -2, flags: notQueued, run: (*conn).handleWatch},
+		{name: "watch", arity: -2, flags: notQueued | takesKeys, run: (*conn).handleWatch},
 		{name: "unwatch", arity: 1, run: (*conn).handleUnwatch},
 	}
 }
