@@ -40,6 +40,21 @@ func TestLostPeer_IsAnnouncedOverTLS(t *testing.T) {
 	pattern.want("", ">[pmessage [-+]sdown +sdown slave b:6379 b 6379 @ sessions a 6379]")
 }
 
+func TestLostPeer_IsAnnouncedInTurns(t *testing.T) {
+	t.Parallel()
+	var turns atomic.Int64
+	a := startNode(t, "a", func(c *sentinel.Config) { c.Connections.Yield = func() { turns.Add(1) } })
+	b := startNode(t, "b", nil)
+	subscriber := subscribeToSwitches(a)
+	a.monitor(b.address)
+	turns.Store(0)
+	b.sentinel.Close()
+	subscriber.want("", switchFromBToA)
+	if got := turns.Load(); got != 1 {
+		t.Errorf("got %d turns, want 1", got)
+	}
+}
+
 func TestLostPeer_IncludesRemovedMember(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)

@@ -77,6 +77,7 @@ func (c *conn) deliverMessages(done <-chan struct{}) {
 	for {
 		select {
 		case messages := <-c.pending:
+			c.raw.AwaitRequestTurn() // one announcement wakes all connections
 			c.mu.Lock()
 			for _, m := range messages {
 				c.pushIfSubscribed(m)
