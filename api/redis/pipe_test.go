@@ -42,6 +42,7 @@ func openPipe(t *testing.T, config redis.Config) (*fixture, *wire) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	h.server = server
 	client, accepted := net.Pipe()
 	l := pipeListener{conns: make(chan net.Conn, 1)}
 	l.conns <- accepted

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
@@ -175,13 +176,20 @@ func TestConnections_EvictedOneStopsWaitingForItsTurn(t *testing.T) {
 
 func TestBlocking_ManyKeysWaitForTheirApplicationsTurn(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	release := h.server.HoldParseSlots("shop")
-	many, few := h.open(), h.open()
-	many.send("BLPOP " + strings.Repeat("jobs ", 100) + "0\r\n")
-	few.play(":1", "RPUSH jobs first")
-	few.play(`["jobs" "first"]`, "BLPOP jobs 1")
-	few.play(":1", "RPUSH jobs second")
-	release()
-	many.expect(`["jobs" "second"]`)
+	keys := strings.Repeat(" 1", 100) // also valid as IDs and as a timeout
+	for _, command := range []string{"BLPOP", "XREAD BLOCK 1 STREAMS"} {
+		synctest.Test(t, func(t *testing.T) {
+			h, w := openPipe(t, redis.DefaultConfig())
+			release := h.server.HoldParseSlots("shop")
+			w.play("null array", command+" 1 1")
+			before := h.execs.Load()
+			w.send(command + keys + "\r\n")
+			synctest.Wait()
+			if h.execs.Load() != before {
+				t.Errorf("%s of many keys ran without a turn", command)
+			}
+			release()
+			w.expect("null array")
+		})
+	}
 }
