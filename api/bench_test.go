@@ -23,6 +23,8 @@ type stubService struct {
 	issued  session.IssuedSession
 }
 
+func (*stubService) AwaitState(context.Context) error { return nil }
+
 func (s *stubService) Check(context.Context, contract.Call) (session.CheckResult, error) {
 	return s.checked, nil
 }

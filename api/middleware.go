@@ -25,6 +25,8 @@ import (
 // unmatchedRoute is the route label of requests that match no route; their paths are client-controlled.
 const unmatchedRoute = "unmatched"
 
+const metricsPath = "/metrics"
+
 // Constant header values are shared by all responses; net/http does not modify them.
 var (
 	valueNoStore = []string{"no-store"}
@@ -121,6 +123,9 @@ func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err er
 	}()
 	if c.Path() == forwardauth.Path {
 		forwardauth.SkipRequestBody(c)
+		if err := rt.awaitState(c); err != nil {
+			return err
+		}
 		return next(c)
 	}
 	r := c.Request()
@@ -132,6 +137,9 @@ func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err er
 				httpx.AbandonBody(c)
 			}
 		}()
+	}
+	if err := rt.awaitState(c); err != nil {
+		return err
 	}
 	takesBody := rt.mounted[c.Path()] != nil || rest.TakesBody(r.Method, c.Path())
 	if takesBody && r.ContentLength != 0 {
@@ -147,6 +155,15 @@ func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err er
 		return err
 	}
 	return next(c)
+}
+
+// awaitState fails while the node loads a large snapshot. Probes need no state, scrapes have their own limits, and the
+// operator's requests are too few to accumulate.
+func (rt *router) awaitState(c echo.Context) error {
+	if rt.operator || isProbe(c.Path()) || c.Path() == metricsPath {
+		return nil
+	}
+	return rt.server.service.AwaitState(c.Request().Context())
 }
 
 // writeError writes a problem document or the protocol's equivalent, and logs the cause of an internal error.

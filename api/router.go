@@ -102,7 +102,7 @@ func (rt *router) serviceIndex() *apiv1.ServiceIndex {
 		Protocols: []string{"rest"}, Console: "disabled; set api.console to enable it",
 	}
 	if rt.rest.Metrics != nil {
-		index.Paths = append(index.Paths, "/metrics")
+		index.Paths = append(index.Paths, metricsPath)
 	}
 	for _, route := range rt.mounted {
 		index.Protocols = append(index.Protocols, route.name)

@@ -184,6 +184,9 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.shouldStopBlocking(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {
 			c.markUsed()
+			if err := c.server.service.AwaitState(c.transport.raw.Context()); err != nil {
+				return 0, net.ErrClosed // without a reply, so that the client tries another node
+			}
 			return n, nil
 		}
 		if deadlinePassed(deadline) {

@@ -13,6 +13,7 @@ import (
 type faults struct {
 	node         *nodetest.Server
 	opens, execs atomic.Int64
+	commands     atomic.Int64 // passed to Exec
 	before       atomic.Pointer[func(context.Context) error]
 	lagging      atomic.Bool // events arrive only with the next Exec
 
@@ -57,6 +58,8 @@ func (f *faults) check(ctx context.Context) error {
 	return nil
 }
 
+func (f *faults) AwaitState(ctx context.Context) error { return f.node.AwaitState(ctx) }
+
 func (f *faults) OpenKeyspace(ctx context.Context, c contract.Call, name string) (contract.Keyspace, error) {
 	f.opens.Add(1)
 	k, err := f.node.OpenKeyspace(ctx, c, name)
@@ -74,6 +77,9 @@ func (k faultyKeyspace) Clone() contract.Keyspace {
 
 func (k faultyKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction) []contract.TransactionResult {
 	k.execs.Add(1)
+	for _, tx := range pipeline {
+		k.commands.Add(int64(len(tx.Commands)))
+	}
 	if err := k.check(ctx); err != nil {
 		return []contract.TransactionResult{{Err: err}}
 	}

@@ -18,8 +18,9 @@ import (
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-// Service is the part of [contract.Applications] that a Server needs.
+// Service is the part of a node that a Server needs.
 type Service interface {
+	contract.StateWaiter
 	OpenKeyspace(ctx context.Context, c contract.Call, name string) (contract.Keyspace, error)
 }
 

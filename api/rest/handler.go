@@ -25,6 +25,7 @@ type Service interface {
 	contract.Cluster
 	contract.Backups
 	contract.Migrations
+	contract.StateWaiter
 	Identify(context.Context, contract.Call) (contract.IdentifyResult, error)
 	// Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
 	Ready(local bool) error

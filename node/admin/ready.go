@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -58,3 +59,6 @@ func (r *Readiness) Ready(forLocalReads bool) error {
 	}
 	return nil
 }
+
+// AwaitState implements contract.StateWaiter.
+func (r *Readiness) AwaitState(ctx context.Context) error { return r.core.AwaitState(ctx) }

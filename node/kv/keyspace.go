@@ -79,6 +79,9 @@ func (c *connKeyspace) execRetryingOnProfileChange(
 }
 
 func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction) []fsm.TxOutcome {
+	if err := c.service.core.AwaitState(ctx); err != nil { // blocked clients and subscribers call without a new request
+		return failedOutcomes(err, 1)
+	}
 	e, err := c.newPipelineEncoder(ctx, pipeline)
 	if err != nil {
 		return failedOutcomes(err, 1)

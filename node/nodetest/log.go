@@ -3,6 +3,7 @@ package nodetest
 import (
 	"bytes"
 	"context"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -144,6 +145,33 @@ func (l *Log) Snapshot() ([]byte, error) {
 	var out bytes.Buffer
 	_, err := snapshot.WriteTo(&out)
 	return out.Bytes(), err
+}
+
+// BeginLoad loads a snapshot of the current state, as a follower does that has fallen behind. The load stalls before
+// its last byte, until the caller calls finish.
+func (l *Log) BeginLoad(t T) (finish func()) {
+	t.Helper()
+	snapshot, err := l.Snapshot()
+	if err != nil {
+		t.Fatalf("take a snapshot: %v", err)
+	}
+	r, w := io.Pipe()
+	result := make(chan error, 1)
+	go func() {
+		l.entry.Lock()
+		defer l.entry.Unlock()
+		defer r.Close()
+		result <- l.machine.Restore(r)
+	}()
+	last := len(snapshot) - 1
+	_, _ = w.Write(snapshot[:last]) // fails only if Restore has
+	return sync.OnceFunc(func() {
+		_, _ = w.Write(snapshot[last:])
+		w.Close()
+		if err := <-result; err != nil {
+			t.Fatalf("load the snapshot: %v", err)
+		}
+	})
 }
 
 // Stats returns the statistics of the state machine.

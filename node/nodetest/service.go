@@ -20,6 +20,7 @@ type Service interface {
 	contract.Cluster
 	contract.Backups
 	contract.Migrations
+	contract.StateWaiter
 	Alter(context.Context, contract.Call, contract.SessionChange) (session.CheckResult, error)
 	Preferences(context.Context, contract.Call) (contract.Preferences, error)
 	PatchPreferences(context.Context, contract.Call, session.AttributePatch) (session.CheckResult, error)

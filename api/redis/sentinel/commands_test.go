@@ -91,6 +91,15 @@ func TestLimits_BoundEachConnection(t *testing.T) {
 	}
 }
 
+func TestAuth_ClosesConnectionWhileSnapshotLoads(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "a", nil)
+	key := n.applicationKey()
+	finish := n.Log.BeginLoad(t)
+	defer finish()
+	n.dial().want("AUTH "+key, closed)
+}
+
 func TestLimits_EachCommandTakesTurn(t *testing.T) {
 	t.Parallel()
 	const commands = 5

@@ -35,6 +35,7 @@ type Core struct {
 	largeCommands *fairqueue.Semaphore // one slot for each of two senders
 	querySlots    *fairqueue.Semaphore
 	freshData     *poller
+	loadedState   *poller
 	shed          *shedCounts
 	writes        atomic.Int64 // calls of Submit in progress
 	touches       *touchQueue
@@ -50,6 +51,7 @@ func New(c Config, m *fsm.Machine, l Log) *Core {
 		querySlots:    newQuerySlots(), shed: newShedCounts(c.Logger),
 	}
 	core.freshData = core.newFreshnessPoller()
+	core.loadedState = newPoller(core.hasState, loadingPoll)
 	return core
 }
 

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -52,8 +51,8 @@ type Log interface {
 // CheckLogAvailable returns an error with the reason while this server has no log, or no state because it loads a
 // snapshot. It never blocks.
 func (c *Core) CheckLogAvailable() error {
-	if c.fsm.Summary().Loading {
-		return contract.ErrStarting(cmp.Or(c.log.WaitReason(), "it is loading a snapshot"))
+	if !c.hasState() {
+		return c.errLoading()
 	}
 	if c.log.ID() != "" {
 		return nil

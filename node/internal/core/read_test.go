@@ -21,6 +21,7 @@ type electingLog struct {
 }
 
 func (l *electingLog) ID() string                                { return "electing" }
+func (l *electingLog) WaitReason() string                        { return "" }
 func (l *electingLog) NowMS() int64                              { return 0 }
 func (l *electingLog) AppliedIndex() uint64                      { return 1 }
 func (l *electingLog) WaitApplied(context.Context, uint64) error { return nil }
