@@ -112,6 +112,27 @@ func TestSubscriptionCounts_ExpireAndRecover(t *testing.T) {
 	w.await(`["news" :1]`, "PUBSUB NUMSUB news")
 }
 
+func TestSubscriptionCounts_AreNotRebuiltAfterEachFailure(t *testing.T) {
+	t.Parallel()
+	const channels, dropped = 500, 10
+	h := start(t)
+	w := h.open()
+	for i := range channels {
+		w.play(`["subscribe" …`, fmt.Sprint("SUBSCRIBE ", i))
+	}
+	h.fail(contract.ErrNoQuorum())
+	before := h.commands.Load()
+	for i := range dropped {
+		w.play(`["unsubscribe" …`, fmt.Sprint("UNSUBSCRIBE ", i))
+	}
+	if got := h.commands.Load() - before; got >= channels {
+		t.Errorf("%d failed updates built %d commands", dropped, got)
+	}
+	h.fail(nil)
+	w.play(`["unsubscribe" …`, "UNSUBSCRIBE 10")
+	h.open().play(`["0" :0 "9" :0 "10" :0 "11" :1]`, "PUBSUB NUMSUB 0 9 10 11")
+}
+
 func TestSubscribe_OverQuotaChangesNothing(t *testing.T) {
 	t.Parallel()
 	h := startWith(t, session.Application{MaxMemoryBytes: 1 << 20})

@@ -118,6 +118,12 @@ func (r *subscriptionRegistry) flushCounts(ctx context.Context, k contract.Keysp
 	case <-ctx.Done():
 		return contract.ErrNoQuorum()
 	}
+	if r.rewrite {
+		// A rewrite is expensive to build, and thousands of connections can fail in a row, as with a revoked key.
+		if err := r.readBarrier(ctx, k); err != nil {
+			return err
+		}
+	}
 	for {
 		changes, lengths := r.takePendingCountUpdates()
 		if len(changes) == 0 && r.timeSinceLeaseRenewal() < r.renewInterval() {
