@@ -147,3 +147,17 @@ func StartReclassification(t *testing.T, k contract.Keyspace) (done <-chan struc
 
 // CloseService closes the Service of k's node.
 func CloseService(k contract.Keyspace) { k.(*connKeyspace).service.Close() }
+
+// ClassifierOfCurrentSettings returns a function that gets the classifier for the settings that k's application has
+// now, as a request does that has read them and is then delayed.
+func ClassifierOfCurrentSettings(t *testing.T, k contract.Keyspace) func() any {
+	app := k.(*connKeyspace)
+	settings := app.service.fsm.AppSettings(app.name)
+	return func() any {
+		c, err := app.service.classifierOf(settings)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+}

@@ -75,6 +75,10 @@ func (c *connKeyspace) execRetryingOnProfileChange(
 		case outdated > 0: // all later ones have the same generation
 			return outcomes[:outdated]
 		}
+		// A follower can learn a command's result before it has applied the change, and would repeat the same command.
+		if err := c.service.core.CatchUp(ctx); err != nil {
+			return failedOutcomes(err, 1)
+		}
 	}
 }
 

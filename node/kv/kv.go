@@ -38,7 +38,8 @@ type Service struct {
 	processors      *fairqueue.Semaphore
 	quickSlots      slotPools
 	expensiveSlots  slotPools
-	classifiers     sync.Map // application name → *classifier
+	classifiers     sync.Map   // application name → *sessionKeyClassifier
+	compileMu       sync.Mutex // serializes additions to classifiers
 	applicationKeys appKeyTouchSchedule
 	incidents       unreplicatedIncidentCounts
 	scriptQueues    scriptQueues

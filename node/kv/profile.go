@@ -35,18 +35,43 @@ func profileOptions(a session.Application) profile.Options {
 // classifierOf returns the cached key classifier for settings, compiling it if necessary. It also resumes an unfinished
 // reclassification of the stored keys, because the node that started it may have failed.
 func (s *Service) classifierOf(settings *fsm.AppSettings) (*sessionKeyClassifier, error) {
-	cached, _ := s.classifiers.Load(settings.Name)
-	c, _ := cached.(*sessionKeyClassifier)
-	if c == nil || c.settings != settings {
-		compiled, err := CompileProfile(settings.Application)
-		if err != nil {
+	c := s.cachedClassifier(settings)
+	if c == nil {
+		var err error
+		if c, err = s.compileClassifier(settings); err != nil {
 			return nil, err
 		}
-		c = &sessionKeyClassifier{SessionKeyClassifier: compiled, settings: settings}
-		s.classifiers.Store(settings.Name, c)
 	}
-	if settings.Reclassifying {
+	if settings.Reclassifying && s.cachedClassifier(settings) == c {
 		s.startKeyReclassification(c)
+	}
+	return c, nil
+}
+
+// cachedClassifier returns nil unless the cache has this version of the settings.
+func (s *Service) cachedClassifier(settings *fsm.AppSettings) *sessionKeyClassifier {
+	cached, _ := s.classifiers.Load(settings.Name)
+	if c, ok := cached.(*sessionKeyClassifier); ok && c.settings == settings {
+		return c
+	}
+	return nil
+}
+
+// compileClassifier caches one classifier for the current settings, and none for outdated ones. Each further one would
+// run its own reclassification.
+func (s *Service) compileClassifier(settings *fsm.AppSettings) (*sessionKeyClassifier, error) {
+	s.compileMu.Lock()
+	defer s.compileMu.Unlock()
+	if c := s.cachedClassifier(settings); c != nil {
+		return c, nil
+	}
+	compiled, err := CompileProfile(settings.Application)
+	if err != nil {
+		return nil, err
+	}
+	c := &sessionKeyClassifier{SessionKeyClassifier: compiled, settings: settings}
+	if s.fsm.AppSettings(settings.Name) == settings {
+		s.classifiers.Store(settings.Name, c)
 	}
 	return c, nil
 }
