@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -74,14 +75,16 @@ func (l *Log) readEntries(ctx context.Context, ids []string) ([]entry, error) {
 // errMissingRecord if they were compacted.
 func (l *Log) entryIDsFrom(ctx context.Context, h *logHead, first uint64) ([]string, error) {
 	ids := splitIDs(h.Recent)
+	slices.Reverse(ids) // newest first, so that each step appends
 	for {
 		lowest := h.Number - uint64(len(ids)) + 1
 		if first >= lowest {
+			slices.Reverse(ids)
 			return ids[first-lowest:], nil
 		}
-		// The entry ids[maxInterleaved] lists the predecessor of lowest, because at most maxInterleaved other entries were
-		// committed between its write and its commit.
-		back, err := l.readEntries(ctx, ids[maxInterleaved:maxInterleaved+1])
+		// The entry lowest+maxInterleaved lists the predecessor of lowest, because at most maxInterleaved other entries
+		// were committed between its write and its commit.
+		back, err := l.readEntries(ctx, []string{ids[len(ids)-1-maxInterleaved]})
 		if err != nil {
 			return nil, err
 		}
@@ -90,7 +93,9 @@ func (l *Log) entryIDsFrom(ctx context.Context, h *logHead, first uint64) ([]str
 		if e.after+1 < lowest || e.after-uint64(len(earlier))+1 >= lowest {
 			return nil, session.Errorf(session.CodeInternal, "a log entry in the store does not list its predecessors")
 		}
-		ids = append(earlier[:uint64(len(earlier))-(e.after+1-lowest)], ids...)
+		earlier = earlier[:uint64(len(earlier))-(e.after+1-lowest)]
+		slices.Reverse(earlier)
+		ids = append(ids, earlier...)
 	}
 }
 
