@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/nodepb"
@@ -137,3 +139,8 @@ func (p *removalPacer) NextPause(took time.Duration, contended bool) time.Durati
 
 // BatchSize exposes batchSize.
 func (p *removalPacer) BatchSize(now time.Time) int { return p.batchSize(now) }
+
+// SnapshotOf returns the snapshot that a log with these hooks passes to Raft.
+func SnapshotOf(m *fsm.Machine, hooks Hooks) (cluster.Snapshot, error) {
+	return (&clusterFSM{log: &Log{hooks: hooks}, fsm: m}).Snapshot()
+}

@@ -46,7 +46,7 @@ type Hooks struct {
 	Established func(self bool)
 	// Leading runs while this node is the leader, until ctx is done.
 	Leading func(ctx context.Context)
-	// Snapshot is called before the state up to index is written as a snapshot. It may block.
+	// Snapshot is called when a snapshot of the state up to index is written, before it takes effect. It may block.
 	Snapshot func(index uint64)
 }
 

@@ -70,18 +70,25 @@ func (f *clusterFSM) Established(l cluster.Leadership) {
 }
 
 func (f *clusterFSM) Snapshot() (cluster.Snapshot, error) {
-	return snapshotWithPreWriteHook{Snapshot: f.fsm.PacedSnapshot(), before: f.log.hooks.Snapshot}, nil
+	return snapshotWithHook{Snapshot: f.fsm.PacedSnapshot(), hook: f.log.hooks.Snapshot}, nil
 }
 
-// snapshotWithPreWriteHook calls the Snapshot hook before it is written.
-type snapshotWithPreWriteHook struct {
+// snapshotWithHook calls Hooks.Snapshot once it is written and released. Apply would cancel a snapshot that retains
+// memory while the hook blocks.
+type snapshotWithHook struct {
 	fsm.Snapshot
-	before func(index uint64)
+	hook func(index uint64)
 }
 
-func (s snapshotWithPreWriteHook) WriteTo(w io.Writer) (int64, error) {
-	s.before(s.Index())
-	return s.Snapshot.WriteTo(w)
+func (s snapshotWithHook) WriteTo(w io.Writer) (int64, error) {
+	index := s.Index()
+	n, err := s.Snapshot.WriteTo(w)
+	if err != nil {
+		return n, err
+	}
+	s.Release()
+	s.hook(index)
+	return n, nil
 }
 
 func (f *clusterFSM) Restore(r io.Reader, _, _ uint64) error {

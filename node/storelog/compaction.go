@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// snapshotClaimTimeout is how long a server may take for a snapshot before another one starts its own.
+	// snapshotClaimTimeout is how long a snapshot may make no progress before another server starts its own.
 	snapshotClaimTimeout = 10 * time.Minute
 	// claimSilenceLimit ends the claim of a crashed server earlier. Without a snapshot, callers soon fill their shares of
 	// a small store. It allows for several missed heartbeats.
@@ -134,9 +134,12 @@ func (l *Log) compact(ctx context.Context) error {
 		return err
 	}
 	ref, history, err := l.writeSnapshot(ctx, id)
-	if err != nil {
+	if errors.Is(err, errClaimLost) {
+		return nil
+	} else if err != nil {
 		return err
 	}
+	l.hooks.Snapshot(ref.Number)
 	var old snapshotRef
 	published, err := l.updateHead(ctx, func(next *logHead) bool {
 		if next.Writing.ID != id || next.History != history {
@@ -169,8 +172,8 @@ func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, hi
 	state := l.machine.PacedSnapshot()
 	l.applying.Unlock()
 	defer state.Release()
-	l.hooks.Snapshot(ref.Number)
-	w := &snapshotPartWriter{ctx: ctx, store: l.store, ref: &ref}
+	store := &claimRenewingStore{Store: l.store, log: l, id: id, renewedAt: time.Now()}
+	w := &snapshotPartWriter{ctx: ctx, store: store, ref: &ref}
 	if _, err = state.WriteTo(w); err == nil {
 		err = w.flush()
 	}

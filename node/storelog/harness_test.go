@@ -29,6 +29,8 @@ type serverRecord struct {
 	seeds   atomic.Int64 // how often the hook has run
 	// applyTime is added to each entry, as on a slow machine. It must not change while the server applies entries.
 	applyTime time.Duration
+	// onSnapshot is Hooks.Snapshot. It must not change while the server writes a snapshot.
+	onSnapshot func()
 }
 
 // start starts a server over a store. change may be nil.
@@ -58,7 +60,7 @@ func newServer(t *testing.T, store storelog.Store, change func(*storelog.Config)
 	if change != nil {
 		change(&c)
 	}
-	s := &serverRecord{}
+	s := &serverRecord{onSnapshot: func() {}}
 	s.machine = fsm.New(
 		fsm.Options{
 			Awaited: func(term uint64, origin string, incarnation uint64) bool {
@@ -67,8 +69,9 @@ func newServer(t *testing.T, store storelog.Store, change func(*storelog.Config)
 		},
 	)
 	s.Log = storelog.New(c, s.machine, storelog.Hooks{
-		Applied: func(*fsm.ApplyResult) { time.Sleep(s.applyTime) }, Restored: func() {}, Snapshot: func(uint64) {},
-		Seed: func(ctx context.Context) { s.seeds.Add(1); <-ctx.Done() },
+		Applied: func(*fsm.ApplyResult) { time.Sleep(s.applyTime) }, Restored: func() {},
+		Snapshot: func(uint64) { s.onSnapshot() },
+		Seed:     func(ctx context.Context) { s.seeds.Add(1); <-ctx.Done() },
 	})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

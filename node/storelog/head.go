@@ -67,8 +67,8 @@ type snapshotRef struct {
 type snapshotClaim struct {
 	ID      string `json:"id,omitempty"`
 	Server  string `json:"server,omitempty"`
-	Process string `json:"process,omitempty"` // random at each start of the server
-	SinceMS int64  `json:"since_ms,omitempty"`
+	Process string `json:"process,omitempty"`  // random at each start of the server
+	SinceMS int64  `json:"since_ms,omitempty"` // when it was made or last renewed
 }
 
 // serverRecord is a server that uses the log.

@@ -90,7 +90,7 @@ type Hooks struct {
 	// Seed creates the initial data, such as default policies, and runs until ctx is done. It is restarted when the store
 	// has lost entries.
 	Seed func(ctx context.Context)
-	// Snapshot is called before the state up to index is written as a snapshot. It may block.
+	// Snapshot is called when a snapshot of the state up to index is written, before it takes effect. It may block.
 	Snapshot func(index uint64)
 }
 
@@ -156,7 +156,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 		clock: &storeClock{monotonic: c.Monotonic}, pacer: newEntryPacer(), reseed: make(chan struct{}, 1),
 	}
 	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.onDecryptionFailure}
-	l.priority.claim = claim{store: l.store, name: priorityName}
+	l.priority = newHeadPriority(l.store)
 	if c.Keys.Enabled() {
 		l.self.Key = c.Keys.ID()
 	}

@@ -24,7 +24,8 @@ const (
 	checkInterval   = 20 * time.Millisecond
 )
 
-// headPriority is this server's part in the priority protocol. The caller holds Log.writing from begin to end.
+// headPriority is one writer's part in the priority protocol. For Log.priority, the caller holds Log.writing from begin
+// to end.
 type headPriority struct {
 	claim claim
 
@@ -32,6 +33,10 @@ type headPriority struct {
 	checkedAt time.Time // of the last look for a claim
 
 	claimAt time.Time // from when a lost compare-and-set leads to a claim
+}
+
+func newHeadPriority(store Store) headPriority {
+	return headPriority{claim: claim{store: store, name: priorityName}}
 }
 
 // begin precedes a change of the head. From time to time, it waits for the end of another server's claim. It does so

@@ -2,6 +2,7 @@ package storelog_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -79,6 +80,71 @@ func TestSnapshot_ClaimLastsOnlyWhileItsServerSendsHeartbeats(t *testing.T) {
 				t.Errorf("with heartbeats %t: the other server wrote %v snapshots, want %v", hasHeartbeats, got, wantTakeovers)
 			}
 		})
+	}
+}
+
+// A writer without heartbeats stands for one whose apply waits for its snapshot.
+func TestSnapshot_ClaimLastsWhilePartsAreWritten(t *testing.T) {
+	t.Parallel()
+	for timePerPart, wantPublished := range map[time.Duration]bool{6 * time.Second: true, 20 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) { // the sleep is in the bubble's time
+			store := newMemory()
+			slow := &slowPartStore{Store: store, timePerPart: timePerPart}
+			writer := newServer(t, slow, snapshotEvery(2))
+			writer.confirm(t)
+			writer.submit(t, createShop())
+			for i := range 16 {
+				value := make([]byte, 100<<10)
+				_, _ = rand.Read(value)
+				writer.submit(t, shopTransaction(&fsmpb.Operation{Name: "set", Args: [][]byte{[]byte(named("pk", i)), value}}))
+			}
+			compacted := make(chan error)
+			go func() { compacted <- writer.Compact(t.Context()) }()
+			synctest.Wait()
+			other := start(t, store, snapshotEvery(2))
+			if err := <-compacted; err != nil {
+				t.Fatal(err)
+			}
+			published, parts := writer.metric(t, "store_snapshots_total") == 1, slow.parts.Load()
+			stoppedEarly := parts == 1
+			if published != wantPublished || stoppedEarly == wantPublished {
+				t.Errorf("%v for each part: published %t after %d parts", timePerPart, published, parts)
+			}
+			wantEqual(t, writer, other, start(t, store, nil))
+		})
+	}
+}
+
+type slowPartStore struct {
+	storelog.Store
+	timePerPart time.Duration
+	parts       atomic.Int64
+}
+
+func (s *slowPartStore) Put(
+	ctx context.Context, name string, value []byte, version string, options ...storelog.WriteOption,
+) (string, error) {
+	if strings.HasPrefix(name, "part/") {
+		s.parts.Add(1)
+		time.Sleep(s.timePerPart)
+	}
+	return s.Store.Put(ctx, name, value, version, options...)
+}
+
+func TestSnapshot_HookRunsBetweenWriteAndPublication(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a := newServer(t, store, snapshotEvery(1))
+	a.confirm(t)
+	a.submit(t, policy("one"))
+	var parts int
+	var published float64
+	a.onSnapshot = func() { parts, published = store.count("part/"), a.metric(t, "store_snapshots_total") }
+	if err := a.Compact(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if parts != 1 || published != 0 {
+		t.Errorf("the hook saw %d parts and %v snapshots, want 1 and 0", parts, published)
 	}
 }
 
