@@ -17,16 +17,22 @@ import (
 // a copy that preserves the modification time is detected.
 const retryInterval = 5 * time.Second
 
+// maxCheckWait bounds the delay of handshakes if the files are on a hung volume.
+const maxCheckWait = time.Second
+
 // Reloader caches a value that is loaded from files. It is safe for concurrent use.
 type Reloader[T any] struct {
 	files []string
 	load  func() (T, error)
 	log   *slog.Logger
 
-	mu       sync.Mutex
+	// Only the running check uses these.
 	versions []fileVersion // at the last attempt
 	failedAt time.Time     // time of the last reload if it failed; zero if it succeeded
-	value    T             // from the last successful attempt
+
+	mu      sync.Mutex
+	value   T               // from the last successful attempt
+	checked <-chan struct{} // closed when the running check ends or exceeds maxCheckWait; nil = none is running
 }
 
 type fileVersion struct {
@@ -44,14 +50,46 @@ func New[T any](files []string, load func() (T, error), log *slog.Logger) (*Relo
 }
 
 // Current returns the value, after reloading it if a file has changed. If the reload fails, for example because only
-// one of the files has been replaced so far, it logs that once and returns the previous value.
+// one of the files has been replaced so far, it logs that once and returns the previous value. It also does so
+// once an access to the files has taken a second.
 func (r *Reloader[T]) Current() T {
+	<-r.startOrJoinCheck()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return r.value
+}
+
+// startOrJoinCheck accesses the files on a goroutine of its own, because that cannot be canceled.
+func (r *Reloader[T]) startOrJoinCheck() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.checked != nil {
+		return r.checked
+	}
+	checked := make(chan struct{})
+	r.checked = checked
+	timeout := time.AfterFunc(maxCheckWait, func() {
+		r.log.Warn("reading the certificate files takes too long, so the previous certificate stays in use; "+
+			"check their volume", "files", r.files)
+		close(checked)
+	})
+	go func() {
+		r.reloadIfChanged()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.checked = nil
+		if timeout.Stop() {
+			close(checked)
+		}
+	}()
+	return checked
+}
+
+func (r *Reloader[T]) reloadIfChanged() {
 	versions := r.statFiles()
 	changed := !slices.Equal(versions, r.versions)
 	if !changed && (r.failedAt.IsZero() || time.Since(r.failedAt) < retryInterval) {
-		return r.value
+		return
 	}
 	r.versions = versions
 	value, err := r.load()
@@ -60,11 +98,13 @@ func (r *Reloader[T]) Current() T {
 		if changed {
 			r.log.Warn("cannot load the changed certificate files, so the previous certificate stays in use", "error", err)
 		}
-		return r.value
+		return
 	}
-	r.value, r.failedAt = value, time.Time{}
+	r.failedAt = time.Time{}
 	r.log.Info("certificate files reloaded", "files", r.files)
-	return value
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.value = value
 }
 
 func (r *Reloader[T]) statFiles() []fileVersion {

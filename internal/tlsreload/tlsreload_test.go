@@ -114,6 +114,36 @@ func TestServerConfig_RetriesUnreadableFiles(t *testing.T) {
 	})
 }
 
+func TestReloader_KeepsValueWhileVolumeHangs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := &files{t: t, cert: filepath.Join(t.TempDir(), "node.pem")}
+		loads := 0
+		r, err := tlsreload.New([]string{f.cert}, func() (int, error) {
+			time.Sleep(time.Minute)
+			loads++
+			return loads, nil
+		}, slog.New(slog.NewTextHandler(&f.log, nil)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.write(f.cert, []byte("renewed"))
+		began := time.Now()
+		for range 3 {
+			if got, took := r.Current(), time.Since(began); got != 1 || took != time.Second {
+				t.Errorf("got load %d after %v, want the first after 1s", got, took)
+			}
+		}
+		time.Sleep(time.Minute)
+		if got := r.Current(); got != 2 {
+			t.Errorf("after the hang, got load %d, want the second", got)
+		}
+		if count := strings.Count(f.log.String(), "takes too long"); count != 1 {
+			t.Errorf("the log names the problem %d times, want once", count)
+		}
+	})
+}
+
 func TestServerConfig_ErrorNamesFiles(t *testing.T) {
 	t.Parallel()
 	_, err := tlsreload.ServerConfig("/none.pem", "/none.key", slog.New(slog.DiscardHandler))
