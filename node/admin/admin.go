@@ -89,5 +89,5 @@ func New(c Config) *Admin {
 
 // Collectors returns the metrics of the replicated state.
 func (a *Admin) Collectors() []prometheus.Collector {
-	return metric.Set{metric.CollectorFunc(a.metrics.collectState), metric.CollectorFunc(a.metrics.collectMemory)}
+	return metric.Set{metric.CollectorFunc(a.metrics.collect)}
 }

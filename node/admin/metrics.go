@@ -12,6 +12,15 @@ type stateMetrics struct {
 	fsm *fsm.Machine
 }
 
+// collect reports nothing while a snapshot loads, because the whole scrape would wait for the state.
+func (sm *stateMetrics) collect(out metric.SampleWriter) {
+	if sm.fsm.Summary().Loading {
+		return
+	}
+	sm.collectState(out)
+	sm.collectMemory(out)
+}
+
 func (sm *stateMetrics) collectState(out metric.SampleWriter) {
 	stats := sm.fsm.Stats()
 	out.Gauge("sessions",

@@ -54,6 +54,9 @@ func (s *Sessions) Collectors() []prometheus.Collector {
 	gauges := metric.CollectorFunc(func(out metric.SampleWriter) {
 		_, bytes := s.local.usage()
 		out.Gauge("local_attribute_bytes", "Memory of node-local attributes.", float64(bytes))
+		if s.fsm.Summary().Loading { // the whole scrape would wait for the state
+			return
+		}
 		out.Gauge("unconfirmed_sessions",
 			"Sessions that their identity provider or directory has neither confirmed nor refused at the last attempt.",
 			float64(s.fsm.Stats().UnconfirmedSessions))
