@@ -51,6 +51,7 @@ func pressureCases() []pressureCase {
 		{name: "large-values", connections: 12, prepare: largeValues},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
+		{name: "blocked-pops", connections: 9000, prepare: blockedPops},
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
 		{name: "timestamp-saves", connections: 12, noControl: true, prepare: timestampSaves},
@@ -59,6 +60,7 @@ func pressureCases() []pressureCase {
 		{name: "nested-logins", connections: overloadConnections, noControl: true, prepare: nestedLogins},
 		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
 		{name: "unknown-keys", connections: 300, noControl: true, prepare: unknownKeys},
+		{name: "repeated-logouts", connections: 11_000, noControl: true, prepare: repeatedLogouts},
 		{name: "abandoned-requests", connections: 1000, noControl: true, prepare: abandonedRequests},
 		{name: "abandoned-writes", connections: 1000, noControl: true, prepare: abandonedWrites},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
@@ -228,6 +230,11 @@ func idleConnections(_ context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller { return redisCaller(p, nth, 1, func(int) []byte { return nil }) }, nil
 }
 
+// blockedPops waits for an empty list. The timeouts of all connections end at about the same time.
+func blockedPops(_ context.Context, p *target) (callerFactory, error) {
+	return pipelines(p, encodeCommand("BLPOP", "jobs", 1)), nil
+}
+
 // abandonedCommands sends AUTH and a few commands on each new connection, and waits for no reply.
 func abandonedCommands(_ context.Context, p *target) (callerFactory, error) {
 	commands := slices.Concat(encodeCommand("GET", "cached"), encodeCommand("INCR", "counter"))
@@ -359,13 +366,22 @@ func wrongPasswords(_ context.Context, p *target) (callerFactory, error) {
 
 // unknownKeys asks forward auth about a key that was logged out, which needs a read index each time.
 func unknownKeys(ctx context.Context, p *target) (callerFactory, error) {
+	return withRevokedKey(ctx, p, "GET", forwardauth.Path)
+}
+
+// repeatedLogouts logs out a key that was logged out.
+func repeatedLogouts(ctx context.Context, p *target) (callerFactory, error) {
+	return withRevokedKey(ctx, p, "DELETE", "/v1/session")
+}
+
+func withRevokedKey(ctx context.Context, p *target, method, path string) (callerFactory, error) {
 	key, err := p.stores[0].Create(ctx, "gone", "")
 	if err == nil {
 		err = p.stores[0].Logout(ctx, key)
 	}
 	return func(nth int) *caller {
 		return httpCaller(p, nth, func(host string, _ int) []byte {
-			return encodeRequest("GET", host, forwardauth.Path, key.Reveal(), "")
+			return encodeRequest(method, host, path, key.Reveal(), "")
 		})
 	}, err
 }
