@@ -133,13 +133,13 @@ func (l *Log) compact(ctx context.Context) error {
 	if !claimed {
 		return err
 	}
-	ref, history, err := l.writeSnapshot(ctx, id)
+	ref, history, err := l.writeSnapshot(ctx, newClaimRenewingStore(l, id), id)
 	if errors.Is(err, errClaimLost) {
 		return nil
 	} else if err != nil {
+		l.releaseSnapshotClaim(ctx, id)
 		return err
 	}
-	l.hooks.Snapshot(ref.Number)
 	var old snapshotRef
 	published, err := l.updateHead(ctx, func(next *logHead) bool {
 		if next.Writing.ID != id || next.History != history {
@@ -166,13 +166,12 @@ func (l *Log) compact(ctx context.Context) error {
 }
 
 // writeSnapshot writes the current state as parts. After an error it deletes them.
-func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, history string, err error) {
+func (l *Log) writeSnapshot(ctx context.Context, store Store, id string) (ref snapshotRef, history string, err error) {
 	l.applying.Lock()
 	ref, history = snapshotRef{ID: id, Number: l.position.number, Entry: l.position.id}, l.ID()
 	state := l.machine.PacedSnapshot()
 	l.applying.Unlock()
 	defer state.Release()
-	store := &claimRenewingStore{Store: l.store, log: l, id: id, renewedAt: time.Now()}
 	w := &snapshotPartWriter{ctx: ctx, store: store, ref: &ref}
 	if _, err = state.WriteTo(w); err == nil {
 		err = w.flush()
@@ -182,5 +181,7 @@ func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, hi
 		l.deleteSnapshotParts(ctx, ref)
 		return ref, history, fmt.Errorf("write snapshot: %w", err)
 	}
+	state.Release() // the hook can block
+	l.hooks.Snapshot(ref.Number)
 	return ref, history, nil
 }

@@ -137,8 +137,11 @@ func (l *Log) RepairLog(ctx context.Context, force bool) error {
 	if _, err := l.checkRepairable(ctx, force); err != nil {
 		return err
 	}
-	ref, _, err := l.writeSnapshot(ctx, newID())
+	ref, _, err := l.writeSnapshot(ctx, l.store, newID())
 	if err != nil {
+		if ctx.Err() != nil { // it could not delete its parts, and nothing sweeps an unreadable log
+			l.deleteSnapshotParts(l.ctx, ref)
+		}
 		return contract.AsError("repair the log", err)
 	}
 	version, err := l.checkRepairable(ctx, force) // another server may have repaired the log meanwhile

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -135,6 +136,31 @@ func TestGap_ServerKeepsStateAfterFailover(t *testing.T) {
 	if b := start(t, store, nil); !b.knows("evicted") || !b.knows("unreplicated") {
 		t.Error("the repaired log lacks an entry")
 	}
+}
+
+func TestRepairLog_OnSlowStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := newMemory()
+		a := start(t, &slowPartStore{Store: store, timePerPart: 6 * time.Second}, nil)
+		a.fillSeveralParts(t)
+		a.submit(t, policy("evicted"))
+		store.lose(t, "entry/", "evicted")
+		replica := store.Snapshot()
+		a.submit(t, policy("unreplicated"))
+		store.Restore(replica)
+		a.awaitUnready(t, "lost a part of the log")
+
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+		defer cancel()
+		if err := a.RepairLog(ctx, false); err == nil || store.count("part/") > 0 {
+			t.Errorf("a canceled repair returned %v and left %d parts", err, store.count("part/"))
+		}
+		if err := a.RepairLog(t.Context(), false); err != nil {
+			t.Fatal(err)
+		}
+		wantEqual(t, a, start(t, store, nil))
+	})
 }
 
 // A repair from a server that stopped at a gap would revert the server that is about to close the gap.

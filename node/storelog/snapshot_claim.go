@@ -20,6 +20,10 @@ type claimRenewingStore struct {
 	renewedAt time.Time
 }
 
+func newClaimRenewingStore(l *Log, id string) *claimRenewingStore {
+	return &claimRenewingStore{Store: l.store, log: l, id: id, renewedAt: time.Now()}
+}
+
 // Put returns errClaimLost once the snapshot can no longer be published.
 func (s *claimRenewingStore) Put(
 	ctx context.Context, name string, value []byte, expectedVersion string, options ...WriteOption,
@@ -58,4 +62,15 @@ func (l *Log) renewSnapshotClaim(ctx context.Context, id string) error {
 		priority.lost(ctx)
 	}
 	return ctx.Err()
+}
+
+// releaseSnapshotClaim lets another server try after a failed upload. If it fails, the next failed upload repeats it.
+func (l *Log) releaseSnapshotClaim(ctx context.Context, id string) {
+	_, _ = l.updateHead(ctx, func(next *logHead) bool {
+		if next.Writing.ID != id {
+			return false
+		}
+		next.Writing = snapshotClaim{}
+		return true
+	})
 }

@@ -92,12 +92,7 @@ func TestSnapshot_ClaimLastsWhilePartsAreWritten(t *testing.T) {
 			slow := &slowPartStore{Store: store, timePerPart: timePerPart}
 			writer := newServer(t, slow, snapshotEvery(2))
 			writer.confirm(t)
-			writer.submit(t, createShop())
-			for i := range 16 {
-				value := make([]byte, 100<<10)
-				_, _ = rand.Read(value)
-				writer.submit(t, shopTransaction(&fsmpb.Operation{Name: "set", Args: [][]byte{[]byte(named("pk", i)), value}}))
-			}
+			writer.fillSeveralParts(t)
 			compacted := make(chan error)
 			go func() { compacted <- writer.Compact(t.Context()) }()
 			synctest.Wait()
@@ -112,6 +107,39 @@ func TestSnapshot_ClaimLastsWhilePartsAreWritten(t *testing.T) {
 			}
 			wantEqual(t, writer, other, start(t, store, nil))
 		})
+	}
+}
+
+func TestSnapshot_FailedUploadEndsItsClaim(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a, b := newServer(t, store, snapshotEvery(1)), newServer(t, store, snapshotEvery(1))
+	a.confirm(t)
+	a.submit(t, policy("one"))
+	errUpload := errors.New("large writes time out")
+	store.setFault(func(name string, _ bool) error {
+		if strings.HasPrefix(name, "part/") {
+			return errUpload
+		}
+		return nil
+	})
+	if err := a.Compact(t.Context()); !errors.Is(err, errUpload) {
+		t.Fatalf("got %v, want %v", err, errUpload)
+	}
+	store.setFault(nil)
+	if err := b.Compact(t.Context()); err != nil || b.metric(t, "store_snapshots_total") != 1 {
+		t.Errorf("the other server wrote no snapshot: %v", err)
+	}
+}
+
+// fillSeveralParts stores 1.6 MB that do not compress.
+func (s *serverRecord) fillSeveralParts(t *testing.T) {
+	t.Helper()
+	s.submit(t, createShop())
+	for i := range 16 {
+		value := make([]byte, 100<<10)
+		_, _ = rand.Read(value)
+		s.submit(t, shopTransaction(&fsmpb.Operation{Name: "set", Args: [][]byte{[]byte(named("pk", i)), value}}))
 	}
 }
 
