@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -100,10 +101,14 @@ func (s slowRestore) Restore(
 	}
 }
 
-// The request timeouts limit client inactivity, not the duration of the restore.
-func TestRestore_OutlastsTimeouts(t *testing.T) {
-	t.Parallel()
-	const timeout = 2 * time.Second // allows for pauses on a busy machine
+func (s slowRestore) RepairLog(ctx context.Context, c contract.Call, _ bool) (session.ResponseMeta, error) {
+	_, err := s.Restore(ctx, c, http.NoBody, session.RestoreOptions{})
+	return session.ResponseMeta{}, err
+}
+
+// serveSlowRestore returns an operator's client. All timeouts of the server, and that of an attempt, are timeout.
+func serveSlowRestore(t *testing.T, timeout time.Duration) *client.Client {
+	t.Helper()
 	config := api.DefaultConfig()
 	config.ReadHeaderTimeout, config.ReadTimeout, config.WriteTimeout, config.DrainDelay = timeout, timeout, timeout, 0
 	server, err := api.New(config, slowRestore{takes: timeout + timeout/4})
@@ -116,10 +121,31 @@ func TestRestore_OutlastsTimeouts(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.ServeOperatorSocket(l) }()
-	c, err := client.New(client.Config{Addresses: []string{l.Addr().String()}})
+	c, err := client.New(client.Config{Addresses: []string{l.Addr().String()}, AttemptTimeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() {
+		c.Close()
+		if err := errors.Join(server.Shutdown(context.Background()), <-ended); err != nil {
+			t.Error(err)
+		}
+	})
+	return c
+}
+
+func TestRepairLog_OutlastsTimeouts(t *testing.T) {
+	t.Parallel()
+	if _, err := serveSlowRestore(t, 2*time.Second).RepairLog(t.Context(), false); err != nil {
+		t.Error(err)
+	}
+}
+
+// The request timeouts limit client inactivity, not the duration of the restore.
+func TestRestore_OutlastsTimeouts(t *testing.T) {
+	t.Parallel()
+	const timeout = 2 * time.Second // allows for pauses on a busy machine
+	c := serveSlowRestore(t, timeout)
 	// The upload also takes longer than the timeout.
 	reading, writing := io.Pipe()
 	go func() {
@@ -132,9 +158,5 @@ func TestRestore_OutlastsTimeouts(t *testing.T) {
 	restored, err := c.Restore(t.Context(), reading, session.RestoreOptions{Sessions: session.KeepSessions})
 	if err != nil || restored.Users != 32 {
 		t.Errorf("got %+v, %v", restored, err)
-	}
-	c.Close()
-	if err := errors.Join(server.Shutdown(t.Context()), <-ended); err != nil {
-		t.Error(err)
 	}
 }

@@ -34,6 +34,9 @@ type attemptError struct {
 
 // sendOnceToNode sends the request to one node once.
 func (c *Client) sendOnceToNode(ctx context.Context, node string, r *request) (rawResponse, *attemptError) {
+	if r.longRunning {
+		return c.sendAndRead(ctx, node, r, nil)
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.AttemptTimeout)
 	defer cancel()
 	return c.sendAndRead(ctx, node, r, nil)

@@ -36,9 +36,10 @@ func (c *Client) TransferLeadership(
 
 // RepairLog replaces an unreadable log in Redis or DynamoDB with the contacted server's state. It requires the operator
 // socket. CodeConflict: the log is readable or not in such a store, the server has no state, or force is not set and
-// another server may still be using the log.
+// another server may still be using the log. Config.Timeout applies, and Config.AttemptTimeout does not.
 func (c *Client) RepairLog(ctx context.Context, force bool, options ...Option) (session.ResponseMeta, error) {
 	r := c.newRequest(http.MethodPost, "/v1/cluster/repair", options)
+	r.longRunning = true
 	r.setQueryFlag("force", force)
 	return c.doExpectingNoContent(ctx, r)
 }

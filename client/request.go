@@ -24,6 +24,8 @@ type request struct {
 	idempotent bool
 	// notFoundOK treats "not found" on a retried deletion as success, because an earlier attempt was applied.
 	notFoundOK bool
+	// longRunning requests are exempt from Config.AttemptTimeout, as they are from the node's request timeout.
+	longRunning bool
 }
 
 func (c *Client) newRequest(method, path string, options []Option) *request {

@@ -61,6 +61,10 @@ func (h *Handler) transferLeadership(c echo.Context, call contract.Call) (err er
 
 func (h *Handler) repairLog(c echo.Context, call contract.Call, p apiv1.RepairLogParams) error {
 	meta, err := h.Service.RepairLog(c.Request().Context(), call, p.Force)
+	control := http.NewResponseController(c.Response())
+	if late := extendIODeadline(control.SetWriteDeadline, h.WriteTimeout); late != nil {
+		return late
+	}
 	if err != nil {
 		return err
 	}
