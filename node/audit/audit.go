@@ -14,6 +14,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -72,6 +73,8 @@ const (
 	maxRetryDelay = 5 * time.Second
 	// flushTimeout is how long a snapshot waits for lines that cannot be written.
 	flushTimeout = 10 * time.Second
+	// stalledFlushTimeout replaces it until the output recovers. A small store needs a snapshot every few seconds.
+	stalledFlushTimeout = 250 * time.Millisecond
 	// closeTimeout is how long Close waits for a write in progress after its context is done.
 	closeTimeout = time.Second
 )
@@ -93,7 +96,8 @@ type Log struct {
 	cancel        context.CancelFunc
 	done          chan struct{}
 
-	leading bool // this node is the current leader; owned by the apply goroutine
+	leading bool        // this node is the current leader; owned by the apply goroutine
+	stalled atomic.Bool // Flush has timed out, and nothing was flushed since
 	metrics metrics
 }
 
@@ -149,11 +153,17 @@ func (l *Log) RecordSnapshotRestore(index uint64, at EntryTime) {
 
 // Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an
 // unwritable audit log must not block log compaction. The lines then stay in memory; if the node restarts before
-// writing them, a "gap" line reports the loss.
+// writing them, a "gap" line reports the loss. Further calls give up sooner, until the output recovers.
 func (l *Log) Flush(index uint64) error {
-	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	timeout := flushTimeout
+	if l.stalled.Load() {
+		timeout = stalledFlushTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return l.sendWriterRequest(ctx, writerRequest{kind: requestFlush, index: index})
+	err := l.sendWriterRequest(ctx, writerRequest{kind: requestFlush, index: index})
+	l.stalled.Store(errors.Is(err, context.DeadlineExceeded))
+	return err
 }
 
 // WaitWritten waits until the lines of all entries queued before the call can be read.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -411,6 +412,29 @@ func TestQueue_CountsOverflowInGap(t *testing.T) {
 		f.Written != uint64(len(linesOf(t, v.bytes()))) {
 		t.Errorf("the lines end before entry %d; %d lost, figures %+v", next, lost, f)
 	}
+}
+
+func TestFlush_WaitsLongOnlyOncePerStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		output := newBlockingWriter()
+		c := testConfig(t.TempDir())
+		c.File, c.Output = audit.Stdout, output
+		auditLog := open(t, c)
+		defer closeLog(t, auditLog)
+		for index := uint64(1); index <= 2; index++ {
+			output.set(true)
+			auditLog.RecordAppliedEntry(index, at(start), events(index, 1))
+			for _, want := range []time.Duration{10 * time.Second, 250 * time.Millisecond} {
+				began := time.Now()
+				if err := auditLog.Flush(index); err == nil || time.Since(began) != want {
+					t.Errorf("stall %d: got %v after %v, want an error after %v", index, err, time.Since(began), want)
+				}
+			}
+			output.set(false)
+			synctest.Wait()
+		}
+	})
 }
 
 // A retry does not repeat the bytes of a partial write.

@@ -122,6 +122,7 @@ func (l *Log) flush() error {
 		return err
 	}
 	l.stored, l.dirty = l.checkpoint.Index, false
+	l.stalled.Store(false)
 	return nil
 }
 
