@@ -164,11 +164,17 @@ func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error
 	return fmt.Errorf("%w: %w", errNoResponse, err)
 }
 
-// isUnavailable reports whether err is a client-side error, or the result code of a busy or unavailable server.
+// isUnavailable reports whether err is a client-side error, or the result code of a busy, unavailable or broken server.
 func isUnavailable(err error) bool {
-	var response *ldap.Error
-	return errors.As(err, &response) && (response.ResultCode >= ldap.ErrorNetwork ||
-		response.ResultCode == ldap.LDAPResultBusy || response.ResultCode == ldap.LDAPResultUnavailable)
+	response, ok := errors.AsType[*ldap.Error](err)
+	if !ok {
+		return false
+	}
+	switch response.ResultCode {
+	case ldap.LDAPResultBusy, ldap.LDAPResultUnavailable, ldap.LDAPResultOperationsError, ldap.LDAPResultOther:
+		return true
+	}
+	return response.ResultCode >= ldap.ErrorNetwork
 }
 
 // withShareOfTimeout returns a context with 1/n of the time that ctx has left.

@@ -274,6 +274,8 @@ func TestDirectory_SkipsHungOrBusyServer(t *testing.T) {
 		"hangs": "ldap://" + silentServer(t),
 		"busy": fakeDirectory(t,
 			func(byte, string) [][]byte { return [][]byte{ldapResult(bindResponse, ldap.LDAPResultBusy)} }),
+		"is broken": fakeDirectory(t,
+			func(byte, string) [][]byte { return [][]byte{ldapResult(bindResponse, ldap.LDAPResultOther)} }),
 		"ends": fakeDirectory(t, func(byte, string) [][]byte {
 			return [][]byte{ldapResult(bindResponse,
 				ldap.LDAPResultUnavailable)}
