@@ -119,7 +119,7 @@ type Config struct {
 	// Hashing sets the cost of new password hashes and how many are computed concurrently.
 	Hashing auth.HasherConfig
 
-	// Authenticators check, in this order, the passwords of users who have none in the cluster. Shutdown closes them.
+	// Authenticators check the passwords of users who have none in the cluster. Shutdown closes them.
 	// Default: none.
 	Authenticators []auth.Authenticator
 

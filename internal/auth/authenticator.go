@@ -79,7 +79,7 @@ const localName = "local"
 
 // AuthenticatorChain selects the authenticators for a login. An account with a password is checked against that
 // password only, so that write access to a directory cannot be used to impersonate a cluster user. All other users are
-// tried against the external authenticators in order, until one accepts.
+// tried against their external authenticators (see AuthenticatorsFor), until one accepts.
 type AuthenticatorChain struct {
 	hasher   *Hasher
 	external []Authenticator
@@ -126,7 +126,7 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 	}
 	var unavailable error
 	checked := false
-	for _, a := range c.external {
+	for _, a := range AuthenticatorsFor(c.external, user) {
 		grant, err := a.Authenticate(ctx, user, password)
 		switch {
 		case err == nil:

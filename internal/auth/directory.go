@@ -169,6 +169,9 @@ func isServerURL(u *url.URL) bool {
 // Name implements Authenticator.
 func (d *Directory) Name() string { return string(d.config.Kind) }
 
+// Domain implements DomainOwner.
+func (d *Directory) Domain() string { return d.names.domain }
+
 // MaxConcurrency implements Authenticator.
 func (d *Directory) MaxConcurrency() int { return d.config.MaxConnections }
 

@@ -13,6 +13,7 @@ import (
 
 // Rechecker is an Authenticator that can confirm a user without the password.
 type Rechecker interface {
+	Authenticator
 	// RecheckInterval returns how often users are rechecked; 0 = never, and Recheck must not be called.
 	RecheckInterval() time.Duration
 	// Recheck returns what Authenticate would grant now. It returns ErrRejected if the user is unknown or disabled, and

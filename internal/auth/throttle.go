@@ -76,15 +76,11 @@ const checksPerHash = 4
 const unknownChecksPerHash = 2
 
 // NewPasswordCheckQueues returns the queues for local password checks and for directory checks, which are separate so
-// that a slow directory does not delay other logins. The latter admits only as many checks as the authenticators can
-// run, because their own queues are not fair.
-func (t LoginThrottle) NewPasswordCheckQueues(h *Hasher, external []Authenticator) (local, remote *PasswordCheckQueue) {
-	remoteChecks := 0
-	for _, a := range external {
-		remoteChecks += a.MaxConcurrency()
-	}
+// that a slow directory does not delay other logins.
+func (t LoginThrottle) NewPasswordCheckQueues(
+	h *Hasher, external []Authenticator,
+) (local *PasswordCheckQueue, remote *DirectoryQueues) {
 	local = NewPasswordCheckQueue(checksPerHash*h.MaxConcurrency(), t.PerNode)
 	local.maxUnknown = min(local.maxUnknown, 1+unknownChecksPerHash*cap(h.unknownSlots))
-	remote = NewPasswordCheckQueue(remoteChecks, t.PerNode)
-	return local, remote
+	return local, newDirectoryQueues(external, t.PerNode)
 }

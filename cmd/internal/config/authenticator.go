@@ -14,7 +14,7 @@ func (l *loader) authenticatorSettings() []Setting {
 	hashing := &l.config.Hashing.Params
 	return slices.Concat([]Setting{
 		{Key: "authenticator.order", Default: "local", value: stringListParser().bindTo(&l.authenticators),
-			Help: "Authenticators that verify passwords, in this order: `local` (the cluster's users; always first), " +
+			Help: "Authenticators that verify passwords: `local` (the cluster's users; always first), " +
 				"`openldap`, `microsoft` (or `ldap`). Must be the same on all nodes."},
 		// The lower bound of 7 MiB is the minimum in OWASP's Password Storage Cheat Sheet, which pairs it with five
 		// iterations.

@@ -32,7 +32,7 @@ type Passwords struct {
 
 	chain        *auth.AuthenticatorChain
 	localChecks  *auth.PasswordCheckQueue // passwords that this node checks
-	remoteChecks *auth.PasswordCheckQueue // passwords that directories check
+	remoteChecks *auth.DirectoryQueues    // passwords that directories check
 	failures     *failureReporter         // nil = not reported
 	metrics      *metrics
 
@@ -120,7 +120,7 @@ func (pw *Passwords) queueFor(c PasswordCheck) *auth.PasswordCheckQueue {
 	if c.Digest != nil || pw.chain.IsLocal(account.PasswordHash) {
 		return pw.localChecks
 	}
-	return pw.remoteChecks
+	return pw.remoteChecks.For(c.User)
 }
 
 // verifyCredentials verifies the password, or the token of a pending login, and then the second factor. Every use of a

@@ -99,11 +99,11 @@ func (r *Rechecks) recheckAll(ctx context.Context, users []string) error {
 	return nil
 }
 
-// recheck asks the directories in order, until one confirms the user. The user is refused only if all of them refuse.
+// recheck asks the user's directories in order, until one confirms the user. The user is refused only if all refuse.
 // failure is the cause of an unknown outcome.
 func (r *Rechecks) recheck(ctx context.Context, user string) (c *fsmpb.RecheckUser, failure error) {
 	c = &fsmpb.RecheckUser{User: user, StartedMs: r.core.NowMS(), Outcome: fsmpb.RecheckUser_OUTCOME_REFUSED}
-	for _, d := range r.directories {
+	for _, d := range auth.AuthenticatorsFor(r.directories, user) {
 		granted, err := d.Recheck(ctx, user)
 		c.NextMs = r.core.NowMS() + d.RecheckInterval().Milliseconds()
 		switch {
