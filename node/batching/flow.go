@@ -102,10 +102,8 @@ func queueFlow(ctx context.Context, classified Flow) Flow {
 // FlowOf returns the flow of a command.
 func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	key, caller := keyOf(c)
-	var (
-		owner  fsm.KeyOwner
-		policy string
-	)
+	owner := fsm.KeyOwner{Name: caller.GetVerified().GetUser()} // a password can take the place of a key
+	var policy string
 	if len(key) == len(session.KeyHash{}) {
 		owner = m.KeyOwner(session.KeyHash(key))
 		if !owner.IsApplication {

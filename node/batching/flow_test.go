@@ -47,6 +47,18 @@ func TestFlowOf_LoginsDoNotShareGroupWithOtherRequests(t *testing.T) {
 	}
 }
 
+// The command has all of the user's factors, and would use up the share in which every login counts its attempt.
+func TestFlowOf_SecondFactorOfLoginIsChargedToItsUser(t *testing.T) {
+	t.Parallel()
+	used := &fsmpb.PutSecondFactors{
+		Reason: fsmpb.PutSecondFactors_REASON_USED, Caller: &fsmpb.Caller{Verified: &fsmpb.VerifiedUser{User: "ann"}},
+	}
+	c := &fsmpb.Command{Kind: &fsmpb.Command_PutSecondFactors{PutSecondFactors: used}}
+	if got := batching.FlowOf(c, fsm.New(fsm.Options{})).Owner.Name; got != "ann" {
+		t.Errorf("got the owner %q, want ann", got)
+	}
+}
+
 func TestFlowOf_UnknownKeysShareNothingWithLogoutsOfProviders(t *testing.T) {
 	t.Parallel()
 	m := fsm.New(fsm.Options{})
