@@ -89,7 +89,12 @@ func (l *Log) reportGap(ctx context.Context, broken *logHead) {
 func (l *Log) closeGapBeforeStop(ctx context.Context) error {
 	for {
 		h := l.known.Load()
-		if !errors.Is(l.readWholeLog(ctx, h), errMissingRecord) {
+		err := l.readWholeLog(ctx, h)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, errMissingRecord) {
+			l.logger.Warn("the last server stops without having verified the log in the store", "error", err)
 			return nil
 		}
 		if !l.snapshots.writing.Swap(true) { // otherwise pollLoop would take over the claim
@@ -145,13 +150,15 @@ func (l *Log) RepairLog(ctx context.Context, force bool) error {
 		return contract.AsError("repair the log", err)
 	}
 	version, err := l.checkRepairable(ctx, force) // another server may have repaired the log meanwhile
-	if err == nil {
-		err = l.putHead(ctx, &logHead{
-			Format: headFormat, Origin: *l.origin.Load(), History: newID(), Key: l.self.Key,
-			Number: ref.Number, Snapshot: ref, Previous: ref,
-			Recent: strings.Repeat(ref.Entry, int(min(ref.Number, recentIDs))), // only the last id is ever used
-		}, version, ref.parts()...)
+	if err != nil {
+		l.deleteSnapshotParts(l.ctx, ref)
+		return err
 	}
+	err = l.putHead(ctx, &logHead{
+		Format: headFormat, Origin: *l.origin.Load(), History: newID(), Key: l.self.Key,
+		Number: ref.Number, Snapshot: ref, Previous: ref,
+		Recent: strings.Repeat(ref.Entry, int(min(ref.Number, recentIDs))), // only the last id is ever used
+	}, version, ref.parts()...)
 	if errors.Is(err, ErrChanged) {
 		err = session.Errorf(session.CodeConflict, "another server is writing to the store: stop it and repeat the repair")
 	}

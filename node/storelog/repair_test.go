@@ -156,6 +156,10 @@ func TestRepairLog_OnSlowStore(t *testing.T) {
 		if err := a.RepairLog(ctx, false); err == nil || store.count("part/") > 0 {
 			t.Errorf("a canceled repair returned %v and left %d parts", err, store.count("part/"))
 		}
+		ctx, a.onSnapshot = context.WithCancel(t.Context())
+		if err := a.RepairLog(ctx, false); err == nil || store.count("part/") > 0 {
+			t.Errorf("a repair that was canceled after its upload returned %v and left %d parts", err, store.count("part/"))
+		}
 		if err := a.RepairLog(t.Context(), false); err != nil {
 			t.Fatal(err)
 		}
