@@ -46,6 +46,7 @@ type conn struct {
 	failedLogins int
 	keyless      keylessInput
 
+	turnFlow    string // the application of the last AUTH, whose turns the connection also takes after RESET
 	parsed      int    // commands since the last read
 	releaseTurn func() // nil outside a turn; see beginTurn
 	written     int    // bytes since the last turn; see chargeOutput

@@ -68,6 +68,7 @@ func (c *conn) login(l resp.Login) error {
 	if err == nil {
 		opened, err = c.server.service.OpenKeyspace(c.requestContext(), contract.Call{Key: key, Address: c.address}, user)
 	}
+	c.awaitIOTurn() // only the first login is paced as a new connection
 	switch session.CodeOf(err) {
 	case "":
 		watching := c.watches.held > 0 || c.watches.failed
@@ -78,6 +79,7 @@ func (c *conn) login(l resp.Login) error {
 		c.failedLogins = 0
 		c.app = c.server.getOrCreateApplicationState(opened.Application())
 		c.app.addConn(c)
+		c.turnFlow = c.app.name
 		c.account.assignToApp(c.app)
 		c.in.Authenticated = true
 		c.claimShare()

@@ -42,7 +42,7 @@ func (c *conn) chargeOutput(bytes int) {
 // ends. Either fails the next write.
 func (c *conn) awaitIOTurn() {
 	c.written = 0
-	if c.app == nil {
+	if c.turnFlow == "" {
 		return
 	}
 	ctx := c.transport.raw.Context()
@@ -53,5 +53,5 @@ func (c *conn) awaitIOTurn() {
 		timer := time.AfterFunc(time.Until(c.transport.writeBy), cancel) // Take would give up long before a deadline
 		defer timer.Stop()
 	}
-	_ = c.server.ioTurns.Take(ctx, c.app.name, c.server.yield)
+	_ = c.server.ioTurns.Take(ctx, c.turnFlow, c.server.yield)
 }

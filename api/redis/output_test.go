@@ -95,6 +95,29 @@ func TestInput_OfCrowdTakesTurns(t *testing.T) {
 	}
 }
 
+func TestReset_KeepsTakingTurnsOfApplication(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	var turns atomic.Int64
+	h.server.SetYield(func() { turns.Add(1) })
+	c := h.open()
+	const logins = 5
+	c.send(strings.Repeat("RESET\r\nAUTH "+h.secret.Reveal()+"\r\n", logins) + "RESET\r\n")
+	for range logins {
+		c.expect("+RESET", "+OK")
+	}
+	c.expect("+RESET")
+	if got := turns.Swap(0); got < logins {
+		t.Errorf("%d further logins took %d turns", logins, got)
+	}
+	c.play("-NOAUTH …", "PING")
+	if got := turns.Load(); got != 1 {
+		t.Errorf("a command after RESET took %d turns, want 1", got)
+	}
+	c.send("DEL" + strings.Repeat(" k", 16) + "\r\n")
+	c.expect("-ERR Protocol error: unauthenticated multibulk length", closed)
+}
+
 // startWithCrowd opens as many connections as need no turns, and counts the server's turns.
 func startWithCrowd(t *testing.T) (*fixture, *atomic.Int64) {
 	t.Helper()

@@ -36,8 +36,9 @@ func (c *conn) noteRead(bytes int) {
 	}
 }
 
+// awaitIOTurnInCrowd assumes a crowd after RESET, because no application counts such connections.
 func (c *conn) awaitIOTurnInCrowd() {
-	if c.app != nil && c.app.connectionCount() > crowd {
+	if c.app == nil || c.app.connectionCount() > crowd {
 		c.awaitIOTurn()
 	}
 }
@@ -63,10 +64,10 @@ func (c *conn) inTurnIfMany(arguments int, work func()) {
 // beginTurn waits for a slot. The wait rejects nothing: it only leaves the commands unread. The connection must call
 // endTurn before anything that can block.
 func (c *conn) beginTurn() {
-	if c.releaseTurn != nil || c.app == nil {
+	if c.releaseTurn != nil || c.turnFlow == "" {
 		return
 	}
-	release, err := c.server.parseSlots.Acquire(c.transport.raw.Context(), c.app.name)
+	release, err := c.server.parseSlots.Acquire(c.transport.raw.Context(), c.turnFlow)
 	if err != nil { // the node has closed the connection, which no longer counts towards any limit
 		c.closing = true
 		return

@@ -190,6 +190,9 @@ func (r *Reader) readInline(f *Frame) error {
 		return err
 	}
 	for rest := strings.TrimLeft(string(line), spaces); rest != ""; rest = strings.TrimLeft(rest, spaces) {
+		if !r.Authenticated && len(f.Words) == maxLoginArguments {
+			return ProtocolError("unauthenticated multibulk length")
+		}
 		var word string
 		if word, rest, err = cutInlineArgument(rest); err != nil {
 			return err
