@@ -9,12 +9,13 @@ import (
 )
 
 const (
-	// maxLoadingWait hides the load of a small snapshot, and leaves a client the time to try another node.
-	maxLoadingWait = time.Second
+	// maxLoadingWait hides the load of a small snapshot. It is the time by which the default attempt timeout of the Go
+	// client exceeds the default request timeout.
+	maxLoadingWait = 2 * time.Second
 	loadingPoll    = 25 * time.Millisecond
 )
 
-// AwaitState waits for at most a second while this node loads a snapshot. Errors: CodeUnavailable.
+// AwaitState waits for at most 2 s while this node loads a snapshot. Errors: CodeUnavailable.
 func (c *Core) AwaitState(ctx context.Context) error {
 	if c.hasState() {
 		return nil

@@ -15,7 +15,7 @@ import (
 func TestAwaitState_OutlastsOnlyShortLoad(t *testing.T) {
 	t.Parallel()
 	for takes, want := range map[time.Duration]session.Code{
-		900 * time.Millisecond: "", 1100 * time.Millisecond: session.CodeUnavailable,
+		1900 * time.Millisecond: "", 2100 * time.Millisecond: session.CodeUnavailable,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := fsm.New(fsm.Options{})
