@@ -153,7 +153,11 @@ func (c *conn) awaitRetrySignal(w *waiter) error {
 		if !t.readAhead(scratch, deadline) {
 			return resp.ErrBuffersFull
 		}
-		if due && len(t.ahead) == chunks && !c.shouldStopBlocking() {
+		hasInput := len(t.ahead) > chunks
+		if hasInput || t.readErr != nil {
+			c.awaitIOTurnInCrowd()
+		}
+		if due && !hasInput && !c.shouldStopBlocking() {
 			return nil
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -121,7 +123,7 @@ func TestReset_KeepsTakingTurnsOfApplication(t *testing.T) {
 // startWithCrowd opens as many connections as need no turns, and counts the server's turns.
 func startWithCrowd(t *testing.T) (*fixture, *atomic.Int64) {
 	t.Helper()
-	h := start(t)
+	h := start(t, func(c *redis.Config) { c.SubscriptionLease = time.Hour }) // its renewals wake blocked clients
 	var turns atomic.Int64
 	h.server.SetYield(func() { turns.Add(1) })
 	for range 128 {
@@ -141,6 +143,21 @@ func TestBlocking_WakeUpInCrowdTakesTurn(t *testing.T) {
 			t.Errorf("%s: got %d turns, want one for the input and one for the timeout", command, got)
 		}
 	}
+}
+
+func TestBlocking_InputAndDisconnectInCrowdTakeTurns(t *testing.T) {
+	t.Parallel()
+	h, turns := startWithCrowd(t)
+	observer, c := h.open(), h.open()
+	c.send("BLPOP jobs 0\r\n")
+	testutil.Eventually(t, "the pop to block", func() bool {
+		return strings.Contains(observer.line("INFO clients"), "blocked_clients:1")
+	})
+	turns.Store(0)
+	c.send("P")
+	testutil.Eventually(t, "the turn of the input", func() bool { return turns.Load() == 1 })
+	_ = c.Close()
+	testutil.Eventually(t, "that of the disconnect", func() bool { return turns.Load() == 2 })
 }
 
 func TestDisconnect_OfCrowdTakesTurn(t *testing.T) {
