@@ -92,16 +92,21 @@ func (p *connPool) withConn(ctx context.Context, f func(*ldap.Conn) error) error
 	}
 	defer slot.Release()
 	c := slot.Value()
+	var pooledErr error
 	if c.ldap != nil && !c.ldap.IsClosing() && slot.IdleDuration() < maxIdleTime {
 		attemptCtx, cancel := withShareOfTimeout(ctx, len(p.servers))
-		err := c.run(attemptCtx, f)
+		pooledErr = c.run(attemptCtx, f)
 		cancel()
-		if !errors.Is(err, errNoResponse) || ctx.Err() != nil {
-			return err
+		if !errors.Is(pooledErr, errNoResponse) || ctx.Err() != nil {
+			return pooledErr
 		}
 	}
 	c.close()
-	return p.withNewConn(ctx, c, f)
+	err = p.withNewConn(ctx, c, f)
+	if errors.Is(err, errNoResponse) {
+		return errors.Join(pooledErr, err) // either may be ErrTimedOut
+	}
+	return err
 }
 
 // withNewConn tries the servers in turn. Each gets an equal share of the remaining time, so that a blackholed or hung

@@ -298,6 +298,34 @@ func TestDirectory_SkipsHungOrBusyServer(t *testing.T) {
 	}
 }
 
+// The first server has received the password, although the last error is that of a connection.
+func TestDirectory_ReportsTimeoutOfPooledConnection(t *testing.T) {
+	t.Parallel()
+	var isDown atomic.Bool
+	url := fakeDirectory(t, func(byte, string) [][]byte {
+		if isDown.Load() {
+			return nil
+		}
+		return [][]byte{ldapResult(bindResponse, ldap.LDAPResultInvalidCredentials)}
+	})
+	c := auth.DefaultDirectoryConfig(auth.OpenLDAP)
+	c.Servers, c.Insecure, c.Timeout = []string{url, url}, true, 8*time.Second
+	c.UserPattern, c.BaseDN = slapdtest.UserPattern, slapdtest.BaseDN
+	c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if isDown.Load() {
+			return nil, errors.New("connection refused")
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	d := newDirectory(t, c)
+	for _, want := range []error{auth.ErrRejected, auth.ErrTimedOut} {
+		if _, err := d.Authenticate(t.Context(), "ada", "a guess"); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+		isDown.Store(true)
+	}
+}
+
 // The pool still holds connections to the frozen server.
 func TestDirectory_SkipsFrozenServer(t *testing.T) {
 	t.Parallel()
