@@ -24,7 +24,7 @@ type LoginThrottle struct {
 	// the user has logged in from within contract.KnownNetworkLifetime. 0 disables the limit. Default 100 (OWASP ASVS 4.0,
 	// 2.2.1).
 	PerAccount int
-	// PerNode is how many attempts may wait on this node; further ones are rejected. Waiting attempts cause no writes.
+	// PerNode is how many attempts may wait in a queue; further ones are rejected. Waiting attempts cause no writes.
 	// Default 256, which two CPUs check in three seconds.
 	PerNode int
 }

@@ -265,8 +265,9 @@ func (l *loader) loginThrottleSettings() []Setting {
 				"0: unlimited."},
 		{Key: "throttle.per_node", Default: strconv.Itoa(t.PerNode),
 			value: intRangeParser(1, contract.MaxAttempts).bindTo(&t.PerNode),
-			Help: "Maximum number of queued password checks on this node; further ones get 503. Subnets are served " +
-				"round-robin. Half of the queue is reserved for networks with a successful login in the last 30 days."},
+			Help: "Maximum number of queued password checks on this node, for local passwords and for each directory; " +
+				"further ones get 503. Subnets are served round-robin. Half of the queue is reserved for networks with " +
+				"a successful login in the last 30 days."},
 	}
 }
 
