@@ -470,10 +470,12 @@ func TestDirectory_Timeout(t *testing.T) {
 	stopped := startSlapd(t)
 	warm := openLDAP(t, stopped)
 	warm.Timeout = timeout
+	warm.MaxConnections = 1 // or a login that times out could leave a second slot, without a connection
 	frozen := newDirectory(t, warm)
-	testutil.Eventually(t, "the expected state", func() bool {
+	testutil.Eventually(t, "a connection in the pool", func() bool {
+		begin := time.Now()
 		_, err := frozen.Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
-		return err == nil
+		return err == nil && time.Since(begin) < timeout // a login that succeeds at its deadline closes the connection
 	})
 	if err := testutil.Pause(stopped.Process()); err != nil {
 		t.Fatal(err)
