@@ -68,7 +68,7 @@ func (c *conn) login(l resp.Login) error {
 	if err == nil {
 		opened, err = c.server.service.OpenKeyspace(c.requestContext(), contract.Call{Key: key, Address: c.address}, user)
 	}
-	c.awaitIOTurn() // only the first login is paced as a new connection
+	c.awaitIOTurn() // no effect at the first login, which the accept queue has paced
 	switch session.CodeOf(err) {
 	case "":
 		watching := c.watches.held > 0 || c.watches.failed

@@ -19,7 +19,7 @@ func domainOf(a Authenticator) string {
 }
 
 // AuthenticatorsFor returns the authenticators to ask about a case-folded user name, in order: those of its domain, or
-// else those without a domain, or else all. A directory thus neither delays another's users nor learns their passwords.
+// else those without a domain, or else all. One directory's outage thus delays no login at another.
 func AuthenticatorsFor[A Authenticator](all []A, user string) []A {
 	domains := []string{""}
 	if domain, _, found := strings.Cut(user, `\`); found {

@@ -165,7 +165,8 @@ func (l *Log) compact(ctx context.Context) error {
 	return l.sweepOrphanRecordsIfDue(ctx)
 }
 
-// writeSnapshot writes the current state as parts. After an error it deletes them.
+// writeSnapshot writes the current state as parts, and then calls Hooks.Snapshot. After an error it deletes the parts,
+// unless ctx is done.
 func (l *Log) writeSnapshot(ctx context.Context, store Store, id string) (ref snapshotRef, history string, err error) {
 	l.applying.Lock()
 	ref, history = snapshotRef{ID: id, Number: l.position.number, Entry: l.position.id}, l.ID()
