@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/volume"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
@@ -30,6 +32,7 @@ func (n *Node) openAudit() error {
 		return fmt.Errorf("%w: %w", ErrAudit, err)
 	}
 	n.audit = auditLog
+	n.auditReads = volume.NewSlots(runtime.GOMAXPROCS(0) + 1) // more than the queries that run at once
 	return nil
 }
 
@@ -49,7 +52,9 @@ func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (sessio
 	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
 		return session.HistoryPage{}, ctx.Err()
 	}
-	page, err := audit.ReadHistory(ctx, n.config.Audit.File, q, n.fsm.WallOffset())
+	page, err := volume.Read(ctx, n.auditReads, func() (session.HistoryPage, error) {
+		return audit.ReadHistory(ctx, n.config.Audit.File, q, n.fsm.WallOffset())
+	})
 	page.LeaderOnly = n.config.Audit.Nodes == audit.LeaderOnly
 	return page, err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/volume"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/node/raftlog"
@@ -30,14 +31,15 @@ import (
 type Node struct {
 	*wiring.Services // serve the requests; Node overrides Ready
 
-	config  Config
-	logger  *slog.Logger
-	fsm     *fsm.Machine
-	log     replicatedLog
-	raft    *raftlog.Log // same as log with Raft; otherwise nil
-	sealing *sealing.Keyring
-	audit   *audit.Log      // nil = disabled
-	webhook *webhook.Sender // nil = disabled
+	config     Config
+	logger     *slog.Logger
+	fsm        *fsm.Machine
+	log        replicatedLog
+	raft       *raftlog.Log // same as log with Raft; otherwise nil
+	sealing    *sealing.Keyring
+	audit      *audit.Log // nil = disabled
+	auditReads *volume.Slots
+	webhook    *webhook.Sender // nil = disabled
 
 	// declaredGeneration is the restore generation to which Config.Accounts were applied; 0 = none yet.
 	declaredGeneration atomic.Uint64
@@ -103,7 +105,7 @@ func (n *Node) registerMetrics() error {
 		return nil
 	}
 	all := append(n.log.Collectors(), n.Services.Collectors()...)
-	all = append(all, metric.CollectorFunc(n.collectDataDirMetrics))
+	all = append(all, volume.Collector(metric.CollectorFunc(n.collectDataDirMetrics)))
 	if n.audit != nil {
 		all = append(all, metric.CollectorFunc(n.collectAuditMetrics))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/volume"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -125,7 +126,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		newCertificateCollector(o.Config), newDroppedLogLinesCounter(o.DroppedLogLines))
+		volume.Collector(newCertificateCollector(o.Config)), newDroppedLogLinesCounter(o.DroppedLogLines))
 	if s.node, err = s.openNode(ctx, o, registry); err != nil {
 		return nil, err
 	}
