@@ -6,6 +6,7 @@ package storelog
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -181,7 +182,8 @@ func (l *Log) Start(context.Context) error {
 }
 
 // Close rejects new writes, completes those in flight and stops. ctx bounds the graceful part. The store stays open.
-func (l *Log) Close(ctx context.Context) error {
+// It returns an error only if this is the last server, and it leaves a gap in the log.
+func (l *Log) Close(ctx context.Context) (gapErr error) {
 	if l.outbox.Close(ctx) {
 		defer l.flowControl.Wait() // not otherwise, because a batch in flight may still begin a hold
 	} else {
@@ -190,7 +192,7 @@ func (l *Log) Close(ctx context.Context) error {
 	defer context.AfterFunc(ctx, l.cancel)() // a catch-up in progress blocks the next steps
 	if ctx.Err() == nil && l.deregisterServer(ctx) {
 		if err := l.closeGapBeforeStop(ctx); err != nil {
-			l.logger.Error("the store has lost a part of the log, and this server failed to replace it", "error", err)
+			gapErr = fmt.Errorf("replace a lost part of the log: %w; restore a backup if no server becomes ready", err)
 		}
 		l.deregisterServer(ctx) // a heartbeat or tick may have registered it again
 	}
@@ -201,7 +203,7 @@ func (l *Log) Close(ctx context.Context) error {
 	defer l.writing.Unlock()
 	l.applying.Lock()
 	defer l.applying.Unlock()
-	return nil
+	return gapErr
 }
 
 // Admit returns CodeOverloaded if a write of the flow would be rejected now.

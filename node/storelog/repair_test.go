@@ -83,6 +83,24 @@ func TestGap_ClosedBeforeLastServerStops(t *testing.T) {
 	}
 }
 
+func TestGap_FailsShutdownThatCannotCloseIt(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a := startWithSnapshots(t, store)
+	store.lose(t, "entry/", "last")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	store.setFault(func(name string, _ bool) error {
+		if strings.HasSuffix(name, "/000000") { // the shutdown's time ends during the snapshot
+			cancel()
+		}
+		return ctx.Err()
+	})
+	if err := a.Close(ctx); err == nil {
+		t.Error("the last server has stopped without an error, although an entry is lost")
+	}
+}
+
 // The server keeps polling while it writes its last snapshot, and must not start a second one.
 func TestGap_ClosedBeforeLastServerStopsOnSlowStore(t *testing.T) {
 	t.Parallel()
