@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -190,22 +191,21 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 	})
 }
 
-// lookUp returns the permissions for the entry that read finds. read must bind first, because connections are shared.
-func (d *Directory) lookUp(
-	ctx context.Context, user string, read func(*ldap.Conn, directoryUser) (directoryEntry, error),
-) (GrantedPermissions, error) {
+// entryReader reads what a directory knows about a user. It must bind first, because connections are shared.
+type entryReader func(*ldap.Conn, directoryUser) (directoryEntry, error)
+
+// lookUp returns the permissions for the entry that read finds.
+func (d *Directory) lookUp(ctx context.Context, user string, read entryReader) (GrantedPermissions, error) {
 	who, err := d.names.mapUser(user)
 	if err != nil {
 		return GrantedPermissions{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout)
 	defer cancel()
-	var found directoryEntry
-	err = d.pool.withConn(ctx, func(c *ldap.Conn) error {
-		var err error
-		found, err = read(c, who)
-		return err
-	})
+	found, err := d.readFromPool(ctx, who, read)
+	if errors.Is(err, errTooManyBytes) && d.config.Kind == OpenLDAP {
+		found, err = d.readWithoutReferrals(ctx, who, read)
+	}
 	if err != nil {
 		return GrantedPermissions{}, err
 	}
@@ -216,6 +216,32 @@ func (d *Directory) lookUp(
 	granted.ValidFor, granted.RecheckIn = d.config.ConfirmationLifetime, d.RecheckInterval()
 	granted.Info, err = contract.ExternalUserInfo(found.email, d.rules.siteGroupNames(found.groups))
 	return granted, err
+}
+
+func (d *Directory) readFromPool(ctx context.Context, who directoryUser, read entryReader) (directoryEntry, error) {
+	var found directoryEntry
+	err := d.pool.withConn(ctx, func(c *ldap.Conn) (err error) {
+		found, err = read(c, who)
+		return err
+	})
+	return found, err
+}
+
+// controlDomainScope suppresses referrals (LDAP_SERVER_DOMAIN_SCOPE_OID of MS-ADTS). OpenLDAP supports it, too.
+const controlDomainScope = "1.2.840.113556.1.4.1339"
+
+// readWithoutReferrals repeats a lookup that was too large. A search returns all referrals in its scope, whatever its
+// filter (RFC 3296, 5.4), so one large referral would lock out all users. The first lookup permits them, because the
+// server may follow them to further groups.
+func (d *Directory) readWithoutReferrals(
+	ctx context.Context, who directoryUser, read entryReader,
+) (directoryEntry, error) {
+	who.controls = []ldap.Control{ldap.NewControlString(controlDomainScope, false, "")}
+	found, err := d.readFromPool(ctx, who, read)
+	if err != nil { // not an outage, which a user with a large entry could otherwise feign
+		return directoryEntry{}, errLookupTooLarge()
+	}
+	return found, nil
 }
 
 // bindAndSearch binds as the user, which verifies the password, and then reads the user's groups with the user's

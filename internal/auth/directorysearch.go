@@ -45,7 +45,7 @@ func (d *Directory) readOpenLDAPGroups(c *ldap.Conn, who directoryUser, entry *l
 	}
 	dn := ldap.EscapeFilter(entry.DN)
 	filter := fmt.Sprintf("(|(memberUid=%s)(member=%s)(uniqueMember=%s))", ldap.EscapeFilter(login), dn, dn)
-	names, err := d.searchGroups(c, filter)
+	names, err := d.searchGroups(c, who, filter)
 	if err != nil {
 		return nil, fmt.Errorf("search the user's groups: %w", err)
 	}
@@ -76,7 +76,8 @@ func (d *Directory) readActiveDirectoryGroups(
 		return nil, errTooManyGroups()
 	}
 	if d.config.NestedGroups && d.rules.needsGroups() {
-		nested, err := d.searchGroups(c, fmt.Sprintf("(member:%s:=%s)", matchingRuleInChain, ldap.EscapeFilter(entry.DN)))
+		filter := fmt.Sprintf("(member:%s:=%s)", matchingRuleInChain, ldap.EscapeFilter(entry.DN))
+		nested, err := d.searchGroups(c, who, filter)
 		if err != nil {
 			return nil, fmt.Errorf("search the user's nested groups: %w", err)
 		}
@@ -86,10 +87,11 @@ func (d *Directory) readActiveDirectoryGroups(
 }
 
 // searchGroups returns the distinguished names of the groups that match filter.
-func (d *Directory) searchGroups(c *ldap.Conn, filter string) (names []string, err error) {
+func (d *Directory) searchGroups(c *ldap.Conn, who directoryUser, filter string) (names []string, err error) {
 	found, err := d.search(c, &ldap.SearchRequest{
 		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: maxGroups, Filter: filter,
 		Attributes: []string{"1.1"}, // no attributes: RFC 4511 4.5.1.8
+		Controls:   who.controls,
 	})
 	// A lower limit of the server may be a wrong setting, which must not log out all users.
 	if ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded) && len(found) >= maxGroups {

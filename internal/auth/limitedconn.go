@@ -17,8 +17,11 @@ const maxLookupBytes = 512 << 10
 // errIncompleteLookup means that a limit has hidden whether a user is enabled and allowed.
 var errIncompleteLookup = errors.New("the lookup is incomplete")
 
+// errTooManyBytes is errIncompleteLookup for maxLookupBytes.
+var errTooManyBytes = fmt.Errorf("%w: too many bytes", errIncompleteLookup)
+
 func errLookupTooLarge() error {
-	return &session.Error{Code: session.CodeTooLarge, Err: errIncompleteLookup,
+	return &session.Error{Code: session.CodeTooLarge, Err: errTooManyBytes,
 		Message: fmt.Sprintf("the user's entry and groups in the directory exceed %d KiB; remove values of the e-mail "+
 			"attribute, or groups", maxLookupBytes>>10)}
 }

@@ -15,6 +15,8 @@ import (
 type directoryUser struct {
 	bind  string // name to bind with
 	login string // the user part of the login name, case-folded
+
+	controls []ldap.Control // of the search for its groups
 }
 
 // directoryNameMapper maps user names to directory names.

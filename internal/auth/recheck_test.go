@@ -135,3 +135,23 @@ func TestDirectory_RecheckRefusesUsersAboveLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectory_LargeReferralLocksOutNoUser(t *testing.T) {
+	t.Parallel()
+	s := startSlapd(t)
+	c := openLDAP(t, s)
+	c.SearchDN, c.SearchPassword, c.RecheckInterval = slapdtest.SearchDN, slapdtest.SearchPassword, time.Minute
+	c.AllowedGroups = []string{"staff"}
+	var urls []string
+	for i := range 600 {
+		urls = append(urls, fmt.Sprintf("ldap://host%d.invalid/cn=%s", i, strings.Repeat("a", 900)))
+	}
+	if err := s.AddReferral(urls); err != nil {
+		t.Fatal(err)
+	}
+	for user, want := range map[string]string{"ada": "confirmed", "o,neil": "not allowed"} {
+		if _, err := newDirectory(t, c).Recheck(t.Context(), user); recheckOutcome(err) != want {
+			t.Errorf("%s: got %v, want %s", user, err, want)
+		}
+	}
+}

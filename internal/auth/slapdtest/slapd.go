@@ -196,6 +196,14 @@ func (s *Server) DeleteUser(user string) error {
 	return s.asRoot(func(c *ldap.Conn) error { return c.Del(ldap.NewDelRequest("uid="+user+",ou=users,"+BaseDN, nil)) })
 }
 
+// AddReferral adds a referral beside the groups.
+func (s *Server) AddReferral(urls []string) error {
+	r := ldap.NewAddRequest("cn=elsewhere,ou=groups,"+BaseDN, nil)
+	r.Attribute("objectClass", []string{"referral", "extensibleObject"})
+	r.Attribute("ref", urls)
+	return s.asRoot(func(c *ldap.Conn) error { return c.Add(r) })
+}
+
 func (s *Server) modify(group string, change func(*ldap.ModifyRequest)) error {
 	r := ldap.NewModifyRequest("cn="+group+",ou=groups,"+BaseDN, nil)
 	change(r)
