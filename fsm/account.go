@@ -121,28 +121,29 @@ func (s *state) errNameInUse(name string) *session.Error {
 }
 
 // hasActiveSession reports whether a user has an active session. It returns false for slot 0.
-func (s *state) hasActiveSession(slot userSlot) bool {
-	for range s.activeSessionsOf(slot) {
-		return true
+func (s *state) hasActiveSession(user userSlot) bool {
+	if user == 0 {
+		return false
+	}
+	for _, root := range s.users.links.At(user).roots {
+		if s.sessions.treap(ofUser).contains(root, s.isActive) {
+			return true
+		}
 	}
 	return false
 }
 
-// activeSessionsOf iterates over the active sessions of a user, who may be 0. The caller must not remove any meanwhile.
-func (s *state) activeSessionsOf(user userSlot) iter.Seq[sessionSlot] {
+// activeNativeSessionsOf iterates over the active sessions of a user that belong to no application, which the user
+// quota bounds. Their order differs between replicas. user may be 0. The caller must not change any meanwhile.
+func (s *state) activeNativeSessionsOf(user userSlot) iter.Seq[sessionSlot] {
 	return func(yield func(sessionSlot) bool) {
 		if user == 0 {
 			return
 		}
-		for _, head := range s.users.links.At(user).heads {
-			for at := head; at != 0; {
-				if s.isActive(at) && !yield(at) {
-					return
-				}
-				at = s.sessions.nextInRing(at, ofUser)
-				if at == head {
-					break
-				}
+		stops := func(slot sessionSlot) bool { return s.isActive(slot) && !yield(slot) }
+		for _, root := range s.users.links.At(user).roots {
+			if s.sessions.treap(ofUser).containsNative(root, stops) {
+				return
 			}
 		}
 	}

@@ -29,9 +29,8 @@ func (s *state) isPrivilegedUser(user userSlot) bool {
 	if username.IsAnonymousOwner(string(s.users.name(user))) {
 		return false // there can be any number of sessions, and none has a role
 	}
-	isActiveAndPrivileged := func(slot sessionSlot) bool { return s.isActive(slot) && s.isPrivilegedSession(slot) }
-	for _, root := range s.users.links.At(user).roots {
-		if s.sessions.treap(ofUser).containsNative(root, isActiveAndPrivileged) {
+	for slot := range s.activeNativeSessionsOf(user) {
+		if s.isPrivilegedSession(slot) {
 			return true
 		}
 	}

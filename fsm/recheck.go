@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -81,7 +82,7 @@ func (s *state) recheckUser(c *fsmpb.RecheckUser) *session.Error {
 // sessionsToRecheck returns the user's active sessions that are rechecked, except those that the directory has
 // authenticated since the recheck started. user may be 0.
 func (s *state) sessionsToRecheck(user userSlot, startedMS int64) (slots []sessionSlot) {
-	for slot := range s.activeSessionsOf(user) {
+	for slot := range s.activeNativeSessionsOf(user) {
 		r := s.sessions.at(slot)
 		if !r.isFromProvider() && s.sessions.relationsOf(r).claims.dueMS != 0 && s.sessions.lastAuthMS(r) <= startedMS {
 			slots = append(slots, slot)
@@ -111,20 +112,38 @@ func (s *state) confirmDirectorySession(slot sessionSlot, claims sessionClaims, 
 	}
 }
 
-// UsersToRecheck returns the users of up to limit sessions that a directory must confirm at nowMS, the longest due
-// first.
-func (m *Machine) UsersToRecheck(nowMS int64, limit int) []string {
-	return withReadLock(m, func(s *state) (users []string) {
-		s.sessions.rechecks.AscendLessThan(sessionDueTime{ms: nowMS + 1}, func(e sessionDueTime) bool {
-			if !s.isActive(e.slot) {
-				return true
+// UsersToRecheck iterates over the sessions that a directory must confirm at nowMS, the longest due first. For each
+// pageSize of them, it yields the distinct users of the active ones. It holds no lock while it yields.
+func (m *Machine) UsersToRecheck(nowMS int64, pageSize int) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		page := recheckPage{hasNext: true}
+		for page.hasNext {
+			page = withReadLock(m, func(s *state) recheckPage { return s.readRecheckPage(page.next, nowMS, pageSize) })
+			if !yield(page.users) {
+				return
 			}
-			if name := string(s.users.name(s.sessions.at(e.slot).user)); !slices.Contains(users, name) {
-				users = append(users, name)
-			}
-			limit--
-			return limit > 0
-		})
-		return users
+		}
+	}
+}
+
+type recheckPage struct {
+	users   []string
+	next    sessionDueTime
+	hasNext bool
+}
+
+func (s *state) readRecheckPage(from sessionDueTime, nowMS int64, size int) (page recheckPage) {
+	s.sessions.rechecks.AscendRange(from, sessionDueTime{ms: nowMS + 1}, func(e sessionDueTime) bool {
+		if size == 0 {
+			page.next, page.hasNext = e, true
+			return false
+		}
+		size--
+		name := string(s.users.name(s.sessions.at(e.slot).user))
+		if s.isActive(e.slot) && !slices.Contains(page.users, name) {
+			page.users = append(page.users, name)
+		}
+		return true
 	})
+	return page
 }

@@ -135,6 +135,15 @@ func (t sessionTreap) oldestNativeAfter(root sessionSlot, policies policyInterva
 	return found
 }
 
+// contains reports whether a session satisfies f.
+func (t sessionTreap) contains(root sessionSlot, f func(sessionSlot) bool) bool {
+	if root == 0 {
+		return false
+	}
+	k := t.nodeCopy(root)
+	return f(root) || t.contains(k.left, f) || t.contains(k.right, f)
+}
+
 // containsNative reports whether a session that belongs to no application satisfies f. It takes O(log n) for each such
 // session, however many others there are.
 func (t sessionTreap) containsNative(root sessionSlot, f func(sessionSlot) bool) bool {

@@ -11,7 +11,8 @@ import (
 const forgetUserAfter = 24 * time.Hour
 
 // breaker is the circuit breaker for the refreshes at one provider. A refresh that gets no response can lose its token,
-// so after one, only single trials are sent, at growing intervals, until the provider responds.
+// and keeps one of the slots that all providers share. So after one, only single trials are sent, at growing intervals,
+// until the provider responds.
 //
 // A user can cause such failures, for example with a profile that is too large. So a failure opens only the circuit of
 // its user. When two users fail in a row, the provider's circuits open, too. The zero value is closed. Its methods are

@@ -37,6 +37,13 @@ func isProviderDown(err error) bool {
 	return ok && failed.Op == "dial"
 }
 
+// isUnanswered reports whether a request has lost its response, or has timed out at any stage.
+func isUnanswered(err error) bool {
+	failed, ok := errors.AsType[net.Error](err)
+	hasTimedOut := ok && failed.Timeout()
+	return hasTimedOut || errors.Is(err, errNoResponse)
+}
+
 // redactRequestError describes a failed request without the response's body, which may repeat a token.
 func redactRequestError(endpoint string, err error) error {
 	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); ok {

@@ -74,7 +74,7 @@ func (ps *Providers) withoutClient(s contract.ProviderSession) contract.Revalida
 	ps.warnings.Log(ps.config.Logger, slog.LevelWarn, "tokens", "cannot revalidate sessions: their provider was "+
 		"removed or renamed, or their client secret is not in previous_client_secret_files")
 	s.Unconfirmed = true
-	return contract.Revalidation{ProviderSession: s, RevalidateIn: ps.config.RevalidationInterval}
+	return contract.Revalidation{ProviderSession: s, RevalidateIn: ps.config.RevalidationInterval, Failed: true}
 }
 
 // retryDelay is the time between two attempts to revalidate a session while its provider fails.
@@ -102,7 +102,7 @@ func (c *Client) revalidate(
 		return err
 	}
 	current, err := c.refresh(ctx, metadata, &tokens)
-	if errors.Is(err, errNoResponse) {
+	if isUnanswered(err) {
 		c.refreshes.recordFailure(s.User, config.Now(), config.retryDelay())
 	} else {
 		c.refreshes.recordResponse(s.User)
@@ -126,9 +126,12 @@ func (c *Client) prepareRefresh(ctx context.Context, user string, tokens session
 	if tokens.RefreshToken == "" {
 		return nil, errors.New("the provider issued no refresh token, or it was lost")
 	}
+	if !c.refreshes.allow(user, config.Now(), config.MaxOutage/trialsPerOutage) {
+		return nil, errors.New("refreshes are paused, because the last ones got no response")
+	}
 	metadata, err := c.provider.cachedMetadata(ctx)
-	if err == nil && !c.refreshes.allow(user, config.Now(), config.MaxOutage/trialsPerOutage) {
-		err = errors.New("refreshes are paused, because the last ones got no response")
+	if isUnanswered(err) {
+		c.refreshes.recordFailure(user, config.Now(), config.retryDelay())
 	}
 	return metadata, err
 }
@@ -169,11 +172,13 @@ func (c *Client) unknownOutcome(s contract.ProviderSession, tokens sessionTokens
 	switch {
 	case tokens.RefreshToken == "":
 		delay = c.provider.config.MaxOutage
-	case errors.Is(cause, errNoResponse): // let another session make the next trial
+	case isUnanswered(cause): // let another session make the next trial
 		delay = c.provider.config.RevalidationInterval
 	}
 	s.Unconfirmed = true
-	return c.revalidation(s, tokens, delay)
+	change := c.revalidation(s, tokens, delay)
+	change.Failed = tokens.RefreshToken != ""
+	return change
 }
 
 // revalidation returns the change that stores a session's tokens and postpones it.

@@ -353,6 +353,45 @@ func TestRevalidation_PausesForAllWhenSeveralUsersFail(t *testing.T) {
 	}
 }
 
+// Refreshes that time out would keep the slots that all providers share.
+func TestRevalidation_PausesWhileUserInfoHangs(t *testing.T) {
+	t.Parallel()
+	const users, untilPause = 50, 33
+	f := newFixture(t)
+	for i := range users {
+		f.logInAs(fmt.Sprint("user", i))
+	}
+	f.config.RefreshTimeout = time.Second
+	f.restart(func(*idp.LoginConfig) {})
+	f.provider.Change(func(b *idptest.Behaviour) {
+		b.NoIDTokenRefresh = true // it would name the last user
+		b.BeforeResponse = func(r *http.Request) {
+			if r.URL.Path == "/userinfo" {
+				<-r.Context().Done()
+			}
+		}
+	})
+	f.revalidateLater(interval)
+	f.wantUnconfirmed(users)
+	if got := f.provider.Refreshes(); got > untilPause {
+		t.Errorf("got %d refreshes, want at most %d", got, untilPause)
+	}
+}
+
+func TestRevalidation_NodeYieldsOnlyAfterOwnFailure(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser().logIn()
+	b.must(b.service.Log.AddMember(t.Context(), "192.0.2.1:8701"))
+	b.setFailingPath("/userinfo")
+	b.revalidateAfter(interval)
+	b.setFailingPath("")
+	for round, want := range []int{0, 1, 1} {
+		if got := b.revalidateAfter(interval); got != want {
+			t.Errorf("round %d after the failure: got %d revalidations, want %d", round, got, want)
+		}
+	}
+}
+
 func TestRevalidation_FailuresOfOneUserDoNotPauseOthers(t *testing.T) {
 	t.Parallel()
 	const sessionsOfFirst = 40

@@ -26,7 +26,7 @@ type GrantedPermissions struct {
 
 // Authenticator checks passwords against an external system. Its methods are safe for concurrent use.
 type Authenticator interface {
-	// Name returns a one-word name for logs and metrics.
+	// Name returns a one-word name for logs and metrics, which is unique among a node's authenticators.
 	Name() string
 	// Authenticate checks a case-folded user name and a non-empty password. It returns soon after ctx is done. It returns
 	// ErrRejected if the user is unknown or not allowed, or the password is wrong. Any other error means that the check
@@ -77,9 +77,9 @@ const (
 // localName is the authenticator name of the cluster's own passwords.
 const localName = "local"
 
-// AuthenticatorChain selects the authenticators for a login. An account with a password is checked against that
+// AuthenticatorChain selects the authenticator for a login. An account with a password is checked against that
 // password only, so that write access to a directory cannot be used to impersonate a cluster user. All other users are
-// tried against their external authenticators (see AuthenticatorsFor), until one accepts.
+// checked by their external authenticator (see AuthenticatorFor).
 type AuthenticatorChain struct {
 	hasher   *Hasher
 	external []Authenticator
@@ -115,7 +115,7 @@ func (c *AuthenticatorChain) Close() {
 
 // Authenticate checks a login. stored is the password hash of the user's account, or "" if the user is unknown or has
 // no password. On error, only Result.Checked is valid. Errors: session.CodeUnauthenticated, session.CodeUnavailable if
-// no authenticator accepted and one was unavailable, session.CodeTooLarge for a directory user above its limits,
+// the authenticator was unavailable, session.CodeTooLarge for a directory user above its limits,
 // session.CodeOverloaded, or ctx's error.
 func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash, password string) (Result, error) {
 	if c.IsLocal(storedHash) {
@@ -124,27 +124,18 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 	if password == "" {
 		return Result{}, contract.ErrWrongCredentials() // LDAP would accept an empty password as an anonymous bind
 	}
-	var unavailable error
-	checked := false
-	for _, a := range AuthenticatorsFor(c.external, user) {
-		grant, err := a.Authenticate(ctx, user, password)
-		switch {
-		case err == nil:
-			c.observe(a.Name(), OutcomeAccepted, nil)
-			return Result{GrantedPermissions: grant, Checked: true, External: true}, nil
-		case errors.Is(err, ErrRejected):
-			c.observe(a.Name(), OutcomeRejected, nil)
-			checked = true
-		default:
-			c.observe(a.Name(), OutcomeUnavailable, err)
-			unavailable = errors.Join(unavailable, err)
-			checked = checked || errors.Is(err, ErrTimedOut)
-		}
+	a := AuthenticatorFor(c.external, user)
+	grant, err := a.Authenticate(ctx, user, password)
+	switch {
+	case errors.Is(err, ErrRejected):
+		c.observe(a.Name(), OutcomeRejected, nil)
+		return Result{Checked: true}, contract.ErrWrongCredentials()
+	case err != nil:
+		c.observe(a.Name(), OutcomeUnavailable, err)
+		return Result{Checked: errors.Is(err, ErrTimedOut)}, errUnavailable(err)
 	}
-	if unavailable != nil {
-		return Result{Checked: checked}, errUnavailable(unavailable)
-	}
-	return Result{Checked: checked}, contract.ErrWrongCredentials()
+	c.observe(a.Name(), OutcomeAccepted, nil)
+	return Result{GrantedPermissions: grant, Checked: true, External: true}, nil
 }
 
 // IsLocal reports whether Authenticate checks the password at this node, without asking a directory.

@@ -14,13 +14,15 @@ import (
 // fakeAuthenticator returns a preset result.
 type fakeAuthenticator struct {
 	name   string
+	domain string
 	err    error
 	calls  int
 	closed bool
 }
 
-func (k *fakeAuthenticator) Name() string { return k.name }
-func (k *fakeAuthenticator) Close()       { k.closed = true }
+func (k *fakeAuthenticator) Name() string   { return k.name }
+func (k *fakeAuthenticator) Domain() string { return k.domain }
+func (k *fakeAuthenticator) Close()         { k.closed = true }
 func (k *fakeAuthenticator) Authenticate(context.Context, string, string) (auth.GrantedPermissions, error) {
 	k.calls++
 	return auth.GrantedPermissions{Policies: []string{k.name}}, k.err
@@ -36,26 +38,21 @@ func TestChain(t *testing.T) {
 	down := errors.New("connection refused")
 	for _, c := range []struct {
 		name, stored, password string
-		first, second          error
+		directory              error
 		want                   session.Code
 		calls                  string
 		from                   string // source of the grant; "" = none
 	}{
-		{"own password", stored, "the cluster's own", nil, nil, "", "local accepted", ""},
-		{"an account's wrong password is not forwarded", stored, "a directory's", nil, nil, session.CodeUnauthenticated,
+		{"own password", stored, "the cluster's own", nil, "", "local accepted", ""},
+		{"an account's wrong password is not forwarded", stored, "a directory's", nil, session.CodeUnauthenticated,
 			"local rejected", ""},
-		{"the first accepts", "", "p", nil, nil, "", "one accepted", "one"},
-		{"the second accepts", "", "p", auth.ErrRejected, nil, "", "one rejected, two accepted", "two"},
-		{"the second accepts while the first is down", "", "p", down, nil, "", "one unavailable, two accepted", "two"},
-		{"none accepts", "", "p", auth.ErrRejected, auth.ErrRejected, session.CodeUnauthenticated,
-			"one rejected, two rejected", ""},
-		{"the first may have accepted", "", "p", down, auth.ErrRejected, session.CodeUnavailable,
-			"one unavailable, two rejected", ""},
-		{"none is available", "", "p", down, down, session.CodeUnavailable, "one unavailable, two unavailable", ""},
-		{"an empty password goes nowhere", "", "", nil, nil, session.CodeUnauthenticated, "", ""},
+		{"the directory accepts", "", "p", nil, "", "one accepted", "one"},
+		{"the directory rejects", "", "p", auth.ErrRejected, session.CodeUnauthenticated, "one rejected", ""},
+		{"the directory is down", "", "p", down, session.CodeUnavailable, "one unavailable", ""},
+		{"an empty password goes nowhere", "", "", nil, session.CodeUnauthenticated, "", ""},
 	} {
 		var calls []string
-		one, two := &fakeAuthenticator{name: "one", err: c.first}, &fakeAuthenticator{name: "two", err: c.second}
+		one, two := &fakeAuthenticator{name: "one", err: c.directory}, &fakeAuthenticator{name: "two", domain: "corp"}
 		chain := auth.NewAuthenticatorChain(h, []auth.Authenticator{one, two},
 			func(name string, o auth.AuthenticatorOutcome, _ error) {
 				calls = append(calls, fmt.Sprintf("%s %s", name, o))

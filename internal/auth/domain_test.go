@@ -1,14 +1,13 @@
 package auth_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
 )
 
-func TestAuthenticatorsFor_SelectsByDomain(t *testing.T) {
+func TestAuthenticatorFor_SelectsByDomain(t *testing.T) {
 	t.Parallel()
 	var plain auth.Authenticator = &fakeAuthenticator{name: "plain"}
 	var corp auth.Authenticator = newDirectory(t, auth.DirectoryConfig{
@@ -19,11 +18,11 @@ func TestAuthenticatorsFor_SelectsByDomain(t *testing.T) {
 	for user, want := range map[string]auth.Authenticator{
 		`corp\ada`: corp, "ada": plain, "corp": plain, `other\ada`: plain, `\ada`: plain,
 	} {
-		if got := auth.AuthenticatorsFor(both, user); !slices.Equal(got, []auth.Authenticator{want}) {
-			t.Errorf("%s: got %v, want only %s", user, auth.AuthenticatorNames(got)[1:], want.Name())
+		if got := auth.AuthenticatorFor(both, user); got != want {
+			t.Errorf("%s: got %s, want %s", user, got.Name(), want.Name())
 		}
 	}
-	if got := auth.AuthenticatorsFor(both[1:], "ada"); len(got) != 1 {
-		t.Errorf("a name of no directory got %d authenticators, want one that rejects it", len(got))
+	if got := auth.AuthenticatorFor(both[1:], "ada"); got != corp {
+		t.Errorf("a name of no directory got %s, want the only one, which rejects it", got.Name())
 	}
 }

@@ -65,6 +65,7 @@ type Revalidation struct {
 	// gains none. nil = the session keeps all of them.
 	Grant        *session.ProviderGrant
 	RevalidateIn time.Duration // until the session is due again
+	Failed       bool          // this node has got no outcome, and another node might
 }
 
 // RejectionReason is why a user whom an identity provider has authenticated gets no session.

@@ -56,3 +56,55 @@ func TestDirectory_OutageSparesUsersOfOtherDirectory(t *testing.T) {
 		}
 	})
 }
+
+// recheckedDomain accepts every password, and calls recheck for each recheck.
+type recheckedDomain struct {
+	adminDirectory
+	domain   string
+	interval time.Duration // 0 = the search account has been removed since the logins
+	recheck  func(context.Context) error
+}
+
+func (d recheckedDomain) Name() string                   { return "directory" + d.domain }
+func (d recheckedDomain) Domain() string                 { return d.domain }
+func (d recheckedDomain) RecheckInterval() time.Duration { return d.interval }
+
+func (recheckedDomain) Authenticate(context.Context, string, string) (auth.GrantedPermissions, error) {
+	return auth.GrantedPermissions{RecheckIn: recheckInterval}, nil
+}
+
+func (d recheckedDomain) Recheck(ctx context.Context, _ string) (auth.GrantedPermissions, error) {
+	return auth.GrantedPermissions{}, d.recheck(ctx)
+}
+
+func TestRecheck_IsIndependentOfOtherDirectory(t *testing.T) {
+	t.Parallel()
+	const others = 150 // more than a page of due sessions
+	refuse := func(context.Context) error { return auth.ErrRejected }
+	hang := func(ctx context.Context) error {
+		<-ctx.Done()
+		return auth.ErrTimedOut
+	}
+	for name, interval := range map[string]time.Duration{"hung": recheckInterval, "without a search account": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			s := nodetest.New(t, nodetest.Options{Authenticators: []auth.Authenticator{
+				recheckedDomain{domain: "corp", interval: interval, recheck: hang},
+				recheckedDomain{interval: recheckInterval, recheck: refuse},
+			}})
+			f := newFactorFixture(t, s)
+			logIn := func(user string) contract.Call {
+				return f.callOf(s.Login(t.Context(), f.from, session.Login{User: user, Password: "a password"}))
+			}
+			for i := range others {
+				logIn(fmt.Sprint(`corp\user`, i))
+			}
+			disabled := logIn("ada")
+			f.want("advance", s.Log.Advance(recheckInterval), nil)
+			go s.RunRechecks(t.Context())
+			synctest.Wait()
+			if got := s.SessionCount(); got != others || s.HasSession(disabled.Key) {
+				t.Errorf("beside a directory that is %s: %d sessions are left, want only its %d", name, got, others)
+			}
+		})
+	}
+}

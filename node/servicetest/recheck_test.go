@@ -167,3 +167,18 @@ func TestDirectory_WithoutSearchAccountSessionsExpire(t *testing.T) {
 	f.pass(recheckInterval)
 	f.wantEnded("unconfirmed", f.browser)
 }
+
+func TestRecheck_NodeYieldsAfterFailure(t *testing.T) {
+	t.Parallel()
+	f := newRecheckFixture(t, recheckInterval)
+	f.want("add a node", f.server.Log.AddMember(t.Context(), "192.0.2.1:8701"), nil)
+	f.directory.err = errors.New("no route")
+	f.pass(recheckInterval)
+	f.directory.err = auth.ErrRejected
+	f.pass(recheckInterval)
+	if !f.server.HasSession(f.browser.Key) {
+		t.Error("the node has left the other one no time to take over")
+	}
+	f.pass(recheckInterval)
+	f.wantEnded("refused", f.browser)
+}

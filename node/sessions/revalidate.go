@@ -13,43 +13,23 @@ import (
 
 // RevalidationService hands out the sessions that an identity provider must confirm, and records the outcomes.
 type RevalidationService struct {
-	core   *core.Core
-	fsm    *fsm.Machine
-	nodeID func() string
+	core  *core.Core
+	fsm   *fsm.Machine
+	lease *core.TaskLease
 }
 
-const (
-	// revalidationLease keeps the other nodes from competing for the same sessions.
-	revalidationLease = "revalidation"
-	// revalidationLeaseTime is how long the other nodes wait for a node that has failed.
-	revalidationLeaseTime = time.Minute
-)
-
 // ClaimDueSessions returns up to limit sessions that their identity provider must confirm, as fsm.Machine.DueSessions
-// does. For at least half a minute it then returns none at other nodes. It writes nothing while no session is due.
+// does. It returns none unless this node holds their core.TaskLease. It writes nothing while no session is due.
 func (s *RevalidationService) ClaimDueSessions(
 	ctx context.Context, limit int, exceptUsers []string,
 ) ([]contract.ProviderSession, error) {
 	if len(s.fsm.DueSessions(s.core.NowMS(), 1, nil)) == 0 {
 		return nil, nil
 	}
-	if held, err := s.holdLease(ctx); !held {
+	if held, err := s.lease.Hold(ctx); !held {
 		return nil, err
 	}
 	return s.fsm.DueSessions(s.core.NowMS(), limit, exceptUsers), nil // includes the results of the previous holder
-}
-
-// holdLease acquires the lease, or renews it if half of its time has passed.
-func (s *RevalidationService) holdLease(ctx context.Context) (held bool, err error) {
-	if err := s.core.CheckNotMigrating(); err != nil {
-		return false, err
-	}
-	lease := s.fsm.Lease(revalidationLease)
-	if lease.Node == s.nodeID() && lease.ExpiryMS-s.core.NowMS() > revalidationLeaseTime.Milliseconds()/2 {
-		return true, nil
-	}
-	held, _, err = s.core.AcquireLease(ctx, s.nodeID(), revalidationLease, revalidationLeaseTime, nil)
-	return held, err
 }
 
 var refusals = map[contract.Refusal]fsmpb.RevalidateSession_Refusal{
@@ -63,6 +43,9 @@ var refusals = map[contract.Refusal]fsmpb.RevalidateSession_Refusal{
 func (s *RevalidationService) RecordRevalidation(ctx context.Context, r contract.Revalidation) (time.Time, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
+	if r.Failed {
+		s.lease.RecordFailure()
+	}
 	now := s.core.NowMS()
 	c := &fsmpb.RevalidateSession{
 		Id: r.ID[:], DueMs: r.DueAt.UnixMilli(), Refusal: refusals[r.Refusal], SharesTokens: r.SharesTokens,

@@ -34,7 +34,7 @@ type Config struct {
 	PlainCredentials    bool                     // do not seal contract.CredentialsAttribute
 	DeviceCookie        time.Duration            // cookie lifetime of a device-bound session
 	Owner               string                   // this node's id if its sessions are node-local; "" = shared by all nodes
-	NodeID              func() string
+	Cluster             core.Membership
 	ProviderPrefixes    []string // of the names of the users of identity providers; nil = none
 
 	Monotonic func() time.Duration // time since a fixed moment
@@ -103,7 +103,9 @@ func New(c Config) *Sessions {
 		RevocationService: &RevocationService{
 			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, keys: c.Keys, owner: c.Owner,
 		},
-		RevalidationService: &RevalidationService{core: c.Core, fsm: c.FSM, nodeID: c.NodeID},
+		RevalidationService: &RevalidationService{
+			core: c.Core, fsm: c.FSM, lease: c.Core.NewTaskLease("revalidation", c.Cluster),
+		},
 
 		fsm: c.FSM, local: local, metrics: metrics, logger: c.Logger,
 	}

@@ -124,12 +124,12 @@ func New(c Config) *Services {
 
 	s := &Services{core: base, sealing: c.Sealing, passwords: passwords, logger: c.Logger}
 	s.Challenges = authn.NewChallenges(authentication)
-	s.Rechecks = authn.NewRechecks(authentication, c.Cluster.NodeID)
+	s.Rechecks = authn.NewRechecks(authentication, c.Cluster)
 	s.Sessions = sessions.New(sessions.Config{
 		Core: base, FSM: c.FSM, Log: c.Log, Sealing: c.Sealing,
 		Authorizer: authorizer, Keys: keys, Passwords: passwords, Throttle: throttle, ProviderPrefixes: c.ProviderPrefixes,
 		Attributes: c.Attributes, LocalAttributeBytes: c.LocalAttributeBytes, PlainCredentials: c.PlainCredentials,
-		DeviceCookie: cmp.Or(c.DeviceCookie, contract.DefaultDeviceCookie), Owner: c.Owner, NodeID: c.Cluster.NodeID,
+		DeviceCookie: cmp.Or(c.DeviceCookie, contract.DefaultDeviceCookie), Owner: c.Owner, Cluster: c.Cluster,
 		Monotonic: c.Monotonic, Random: c.Random, Logger: c.Logger,
 	})
 	s.Accounts = accounts.New(accounts.Config{

@@ -9,7 +9,7 @@ import (
 
 // AcquireLease acquires or renews the lease name for the server with id serverID, for the duration d. While another
 // server holds it, AcquireLease returns false and writes nothing. note is stored with the lease for the next holder;
-// nil keeps the stored note. On success it returns the stored note.
+// nil keeps the stored note. Unless it fails, it returns the stored note.
 func (c *Core) AcquireLease(
 	ctx context.Context, serverID, name string, d time.Duration, note []byte,
 ) (held bool, currentNote []byte, err error) {
@@ -19,7 +19,7 @@ func (c *Core) AcquireLease(
 		return false, nil, err
 	}
 	if now := c.fsm.Lease(name); now.Node != serverID && now.ExpiryMS > c.NowMS() {
-		return false, nil, nil
+		return false, now.Note, nil
 	}
 	result, index, err := c.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_HoldLease{
 		HoldLease: &fsmpb.HoldLease{Name: name, LeaseMs: d.Milliseconds(), Note: note},
@@ -27,8 +27,8 @@ func (c *Core) AcquireLease(
 	if err == nil {
 		err = c.log.WaitApplied(ctx, index)
 	}
-	if err != nil || result.GetCount() == 0 {
+	if err != nil {
 		return false, nil, err
 	}
-	return true, c.fsm.Lease(name).Note, nil
+	return result.GetCount() > 0, c.fsm.Lease(name).Note, nil
 }
