@@ -47,6 +47,7 @@ const (
 	ResetRequested = "requested" // the subscriber requested the current state
 	ResetNotKept   = "compacted" // this server no longer retains the next events
 	ResetHistory   = "history"   // the cluster was restored, or was the target of a migration
+	ResetRejected  = "rejected"  // the receiver of a webhook keeps rejecting an event
 )
 
 // EventID is the position of an event in the log: "<history>:<index>:<position>", where history is a counter that each

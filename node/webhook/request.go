@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -81,7 +82,26 @@ func (s *Sender) postEvent(ctx context.Context, id string, e *session.Event) err
 	defer response.Body.Close()
 	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxResponseBytes))
 	if response.StatusCode/100 != 2 {
-		return fmt.Errorf("the receiver responded with %s", response.Status)
+		return statusError(response.StatusCode)
 	}
 	return nil
+}
+
+// statusError is the status of a response that does not acknowledge its event.
+type statusError int
+
+func (e statusError) Error() string {
+	return "the receiver responded with status " + strconv.Itoa(int(e))
+}
+
+// isRejection reports whether a response may be about the content of its event, like that of a validator or a web
+// application firewall.
+func isRejection(err error) bool {
+	status, _ := errors.AsType[statusError](err)
+	switch status {
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusNotAcceptable, http.StatusRequestEntityTooLarge,
+		http.StatusUnprocessableEntity:
+		return true
+	}
+	return false
 }

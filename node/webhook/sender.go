@@ -3,9 +3,8 @@ package webhook
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,11 +25,6 @@ const (
 	// the log; events since then are repeated after a failover.
 	renewInterval      = 5 * time.Second
 	checkpointInterval = time.Second
-	// minRetryDelay and maxRetryDelay bound the backoff after a failure.
-	minRetryDelay = 500 * time.Millisecond
-	maxRetryDelay = time.Minute
-	// warnInterval is how often a failing receiver is logged.
-	warnInterval = 10 * time.Minute
 )
 
 // Service is the part of a server that a Sender uses.
@@ -51,6 +45,12 @@ type Sender struct {
 	failing           atomic.Int64              // Unix seconds of the first consecutive failure; 0 = healthy
 	sending           atomic.Pointer[time.Time] // the time of the event that is being delivered, or nil
 
+	// Only Run uses these.
+	warnedAt time.Time
+	// isBestSource is true if no other server has held the lease since this one has found its events, or has left them
+	// to the others.
+	isBestSource bool
+
 	mu       sync.Mutex
 	position session.EventID // the receiver has everything up to here
 	advances uint64          // how often a delivery has advanced the position
@@ -65,12 +65,31 @@ func New(c Config, s Service) *Sender {
 func (s *Sender) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		requested := time.Now()
-		if held, position, err := s.service.AcquireLease(ctx, leaseName, leaseDuration, nil); err == nil && held {
+		held, position, err := s.service.AcquireLease(ctx, leaseName, leaseDuration, nil)
+		if err == nil && session.EventID(position) != s.resumeEventID() {
+			s.failing.Store(0) // another server has got further
+		}
+		if err == nil && !held {
+			s.isBestSource = false
+		}
+		if err == nil && held {
 			s.setStreamPosition(session.EventID(position), false)
-			s.runWithLease(ctx, requested)
+			cause := s.runWithLease(ctx, requested)
+			sleep(ctx, yieldTime(cause))
 		}
 		sleep(ctx, renewInterval)
 	}
+}
+
+// errEventsMissing means that this server lacks the next events, for example after a restart. Another may have them.
+var errEventsMissing = errors.New("the next events are not retained")
+
+// yieldTime lets the other servers go first, in varying order, after this one has given up the lease for cause.
+func yieldTime(cause error) time.Duration {
+	if errors.Is(cause, errEventsMissing) {
+		return 2 * renewInterval // longer than that of a server that has the events
+	}
+	return checkpointInterval + rand.N(renewInterval)
 }
 
 // setStreamPosition records the event id after which sending resumes. delivered is true if the position advanced
@@ -97,8 +116,8 @@ func (s *Sender) resumeEventID() session.EventID {
 }
 
 // runWithLease sends events and keeps renewing the lease, which was acquired at acquiredAt. It returns before another
-// server can acquire the lease.
-func (s *Sender) runWithLease(ctx context.Context, acquiredAt time.Time) {
+// server can acquire the lease. After an error of streamEvents, it releases the lease and returns that error.
+func (s *Sender) runWithLease(ctx context.Context, acquiredAt time.Time) (cause error) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
 	var work sync.WaitGroup
@@ -107,17 +126,22 @@ func (s *Sender) runWithLease(ctx context.Context, acquiredAt time.Time) {
 		s.renewLease(sending, acquiredAt)
 	})
 	for sending.Err() == nil {
-		s.streamEvents(sending)
+		if cause = s.streamEvents(sending); cause != nil {
+			break
+		}
 		sleep(sending, minRetryDelay)
 	}
+	isLost := sending.Err() != nil && ctx.Err() == nil
+	stop()
 	work.Wait()
-	if ctx.Err() == nil {
-		return // the lease is lost
+	if isLost {
+		return cause
 	}
 	releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseMargin)
 	defer cancel()
 	// release the lease, or the next sender must wait for it to expire
 	_, _, _ = s.service.AcquireLease(releaseCtx, leaseName, 0, []byte(s.resumeEventID()))
+	return cause
 }
 
 // renewLease renews the lease and stores the position with it. It returns when the lease is lost or about to expire.
@@ -141,26 +165,27 @@ func (s *Sender) renewLease(ctx context.Context, acquiredAt time.Time) {
 	}
 }
 
-// streamEvents delivers the events of one subscription until it fails.
-func (s *Sender) streamEvents(ctx context.Context) {
+// streamEvents delivers the events of one subscription until it ends. It returns an error if another server
+// should try.
+func (s *Sender) streamEvents(ctx context.Context) error {
 	events, err := s.service.Subscribe(ctx, contract.Call{Operator: true},
 		session.SubscribeOptions{After: s.resumeEventID()})
 	if err != nil {
-		return
+		return err
 	}
 	defer events.Close()
 	for {
 		batch, err := events.Next(ctx)
 		if err != nil {
-			return
+			return nil //nolint:nilerr // the next subscription continues
 		}
 		for i := range batch.Events {
 			e := &batch.Events[i]
 			if e.Kind == session.EventReady && !s.saveInitialStreamPosition(ctx, e.ID) {
-				return
+				return nil
 			}
-			if !s.deliverWithRetry(ctx, e) {
-				return
+			if err := s.handleEvent(ctx, e); err != nil {
+				return err
 			}
 			if e.ID != "" {
 				s.setStreamPosition(e.ID, e.Kind == session.EventReady || s.shouldSend(e))
@@ -170,6 +195,20 @@ func (s *Sender) streamEvents(ctx context.Context) {
 			s.setStreamPosition(batch.Through, false)
 		}
 	}
+}
+
+// handleEvent delivers an event if the receiver gets its kind. Before it reports lost events, it gives the other
+// servers one turn.
+func (s *Sender) handleEvent(ctx context.Context, e *session.Event) error {
+	mayExistElsewhere := e.Kind == session.EventReset && e.Reason == session.ResetNotKept && !s.isBestSource
+	s.isBestSource = true
+	switch {
+	case mayExistElsewhere:
+		return errEventsMissing
+	case s.shouldSend(e):
+		return s.deliver(ctx, e)
+	}
+	return nil
 }
 
 // saveInitialStreamPosition stores the event position with the lease before the cluster's first sender sends anything,
@@ -192,50 +231,6 @@ func (s *Sender) shouldSend(e *session.Event) bool {
 		return false
 	}
 	return s.config.Events == nil || slices.Contains(s.config.Events, e.Kind)
-}
-
-// deliverWithRetry retries an event until the receiver accepts it. It returns false if ctx is done first.
-func (s *Sender) deliverWithRetry(ctx context.Context, e *session.Event) bool {
-	if !s.shouldSend(e) {
-		return true
-	}
-	id := string(e.ID)
-	if e.Kind == session.EventReset { // a reset event has no id, but retries need a stable one
-		id = "reset:" + string(s.resumeEventID())
-	}
-	s.sending.Store(new(e.Time))
-	defer s.sending.Store(nil)
-	var warned time.Time
-	for wait := minRetryDelay; ; wait = min(2*wait, maxRetryDelay) {
-		err := s.postEvent(ctx, id, e)
-		if err == nil {
-			s.delivered.Add(1)
-			if s.failing.Swap(0) != 0 {
-				s.config.Logger.Info("the webhook receiver has recovered")
-			}
-			return true
-		}
-		if ctx.Err() != nil {
-			return false
-		}
-		s.failed.Add(1)
-		s.failing.CompareAndSwap(0, time.Now().Unix())
-		if time.Since(warned) > warnInterval {
-			warned = time.Now()
-			s.config.Logger.Warn("the webhook receiver is not accepting events; they are queued and retried",
-				slog.String("event", id), slog.String("error", errorWithoutURL(err)))
-		}
-		sleep(ctx, wait)
-	}
-}
-
-// errorWithoutURL omits the receiver's URL, which may contain a secret.
-func errorWithoutURL(err error) string {
-	var urlErr *url.Error
-	if errors.As(err, &urlErr) {
-		err = urlErr.Err
-	}
-	return err.Error()
 }
 
 // Metrics are a Sender's counters.
