@@ -221,6 +221,19 @@ func TestLogout(t *testing.T) {
 	b.post(logoutPage, nil).want(t, http.StatusOK, "You are logged out")
 }
 
+func TestLogout_WhileCopyOfKeyHoldsRequestSlots(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, "")
+	b := h.browser()
+	b.logIn("ada")
+	for _, method := range []string{http.MethodGet, http.MethodGet, http.MethodPost, http.MethodPost} {
+		ctx, _ := contract.WithRequestSlot(t.Context(), method)
+		_, _ = h.service.Peek(ctx, contract.Call{Key: b.key()}) // it takes the slot before it checks the audience
+	}
+	b.get(logoutPage).want(t, http.StatusOK, "Log out?", "ada")
+	b.post(logoutPage, nil).want(t, http.StatusOK, "You are logged out")
+}
+
 // The page reports the outage before the user types a password, and does not treat the user as logged out.
 func TestPages_NoQuorum(t *testing.T) {
 	t.Parallel()

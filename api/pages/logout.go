@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -20,7 +21,7 @@ const problemProviderLogout = "provider_logout"
 func (p *pageHandler) showLogout(
 	ctx context.Context, r *protocol.Request, query url.Values,
 ) (protocol.Response, error) {
-	checked, found, err := p.currentSession(ctx, r)
+	checked, found, err := p.currentSession(contract.WithoutRequestSlot(ctx), r)
 	if err != nil {
 		return protocol.Response{}, err
 	}
@@ -71,7 +72,7 @@ func (p *pageHandler) providerLogout(ctx context.Context, r *protocol.Request, r
 	if len(p.clients) == 0 {
 		return idp.Logout{}
 	}
-	checked, found, err := p.currentSession(ctx, r)
+	checked, found, err := p.currentSession(contract.WithoutRequestSlot(ctx), r)
 	if !found {
 		return idp.Logout{LookupErr: err}
 	}

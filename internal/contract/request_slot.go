@@ -24,6 +24,11 @@ func WithRequestSlot(ctx context.Context, kind string) (context.Context, *Reques
 	return context.WithValue(ctx, requestSlotKey{}, slot), slot
 }
 
+// WithoutRequestSlot exempts a logout from the limit, because a copy of its key can hold all of the session's slots.
+func WithoutRequestSlot(ctx context.Context) context.Context {
+	return context.WithValue(ctx, requestSlotKey{}, nil)
+}
+
 // NeedsRequestSlot reports whether ctx is from WithRequestSlot.
 func NeedsRequestSlot(ctx context.Context) bool { return ctx.Value(requestSlotKey{}) != nil }
 

@@ -84,7 +84,7 @@ func (s *DeviceService) RefreshDevice(
 	if !isRefreshChallenge(challenge, device.Secret, device.ID, device.Key, core.Time(s.core.NowMS())) {
 		return s.challengeResponse(device), nil // the previous response may have been lost
 	}
-	if err := s.keyRate.takeForSession(&device.SessionRecord); err != nil {
+	if err := s.keyRate.takeWithProof(&device.SessionRecord); err != nil {
 		return contract.DeviceResponse{}, err
 	}
 	format := s.fsm.LoginPolicySettings(device.User, device.Policy).KeyFormat

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node/internal/access"
@@ -43,6 +44,20 @@ func (l *keyRateLimiter) take(t *access.Target) error {
 // takeForSession counts a new key that a session requests, or returns CodeThrottled.
 func (l *keyRateLimiter) takeForSession(r *fsm.SessionRecord) error {
 	return l.takeFromShare(r, access.ShareOf(r))
+}
+
+// takeWithProof is takeForSession after a password or a device's signature. These have a bucket of their own, so that a
+// stolen key cannot keep its user from the reauthentication that a revocation needs.
+func (l *keyRateLimiter) takeWithProof(r *fsm.SessionRecord) error {
+	return l.takeFromShare(r, access.ShareOf(r)+"\x00with proof")
+}
+
+// takeForRotation is take for a rotation. proof is nil unless it is a reauthentication.
+func (l *keyRateLimiter) takeForRotation(t *access.Target, proof *fsmpb.Reauthentication) error {
+	if proof != nil && t.ServiceCaller() == nil {
+		return l.takeWithProof(t.Session())
+	}
+	return l.take(t)
 }
 
 // takeForHandoff is takeForSession for a hand-off. A page can embed any number of them, and must not thereby keep its

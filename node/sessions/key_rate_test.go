@@ -48,3 +48,20 @@ func TestKeyRate_ThrottlesOnlyThatUser(t *testing.T) {
 		t.Errorf("a second later: got %q and %q, want one success", first, second)
 	}
 }
+
+func TestKeyRate_StolenKeyDoesNotThrottleReauthentication(t *testing.T) {
+	t.Parallel()
+	const password = "correct horse battery staple"
+	m := nodetest.New(t, nodetest.Options{})
+	ada := contract.Call{Key: m.AddUser(t, "ada", password)}
+	var err error
+	for range 1001 {
+		_, err = m.Delegate(t.Context(), ada, session.DelegationRequest{Label: "script"})
+	}
+	if session.CodeOf(err) != session.CodeThrottled {
+		t.Fatalf("after the burst: got %v, want throttled", err)
+	}
+	if _, err := m.Reauthenticate(t.Context(), ada, session.ReauthCredentials{Password: password}); err != nil {
+		t.Error(err)
+	}
+}

@@ -51,7 +51,7 @@ func (s *RotationService) Rotate(ctx context.Context, c contract.Call) (session.
 func (s *RotationService) rotateKey(
 	ctx context.Context, t *access.Target, proof *fsmpb.Reauthentication,
 ) (session.IssuedSession, error) {
-	if err := s.keyRate.take(t); err != nil {
+	if err := s.keyRate.takeForRotation(t, proof); err != nil {
 		return session.IssuedSession{}, err
 	}
 	old := t.Presented().Key

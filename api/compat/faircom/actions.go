@@ -128,6 +128,7 @@ func deleteSession(c *actionCall) (any, error) {
 	if c.envelope.authToken == nil {
 		return nil, errTokenRequired()
 	}
+	c.ctx = contract.WithoutRequestSlot(c.ctx)
 	checked, err := c.authenticateWithoutTouch()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {

@@ -22,8 +22,9 @@ type Authorizer struct {
 	passwords *authn.Passwords
 	throttle  *authn.Throttle
 
-	userRequests   *fairqueue.Semaphore
-	userRejections fairqueue.RejectionPacer // of requests that got no slot
+	sessionRequests *fairqueue.Semaphore
+	userRequests    *fairqueue.Semaphore
+	userRejections  fairqueue.RejectionPacer // of requests that got no slot
 }
 
 // Config holds the dependencies of an Authorizer. All fields are required.
@@ -40,7 +41,8 @@ type Config struct {
 func NewAuthorizer(c Config) *Authorizer {
 	return &Authorizer{
 		core: c.Core, fsm: c.FSM, log: c.Log, keys: c.Keys, passwords: c.Passwords, throttle: c.Throttle,
-		userRequests: fairqueue.NewFlowLimit(maxUserRequests, "requests of this user"),
+		sessionRequests: fairqueue.NewFlowLimit(maxSessionRequests, "requests of this session"),
+		userRequests:    fairqueue.NewFlowLimit(maxUserRequests, "requests of this user"),
 	}
 }
 

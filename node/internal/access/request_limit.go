@@ -9,10 +9,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxUserRequests limits the requests of one kind that an ordinary user has in progress at a node, in each share
-// (ShareOf); further ones wait. A list of sessions or a page takes milliseconds to render, so thousands at once would
-// hold up the whole node.
-const maxUserRequests = 2
+// The limits on the requests of one kind that an ordinary user has in progress at a node; further ones wait. A list of
+// sessions or a page takes milliseconds to render, so thousands at once would hold up the whole node.
+const (
+	maxSessionRequests = 2
+	// maxUserRequests applies to each share (ShareOf). A stolen session leaves its user a slot to revoke it.
+	maxUserRequests = maxSessionRequests + 1
+)
 
 // takeRequestSlotEarly is takeRequestSlot for a key that local state knows. It precedes the read index, which would
 // otherwise release all requests of a flood at once.
@@ -34,11 +37,30 @@ func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRec
 		return nil
 	}
 	return contract.TakeRequestSlot(ctx, func(kind string) (func(), error) {
-		release, err := a.userRequests.Acquire(ctx, kind+" "+ShareOf(caller))
+		release, err := a.acquireRequestSlots(ctx, kind, caller)
 		if err != nil {
 			a.core.CountShed(fsm.KeyOwner{Name: caller.User})
 			a.userRejections.Pause(ctx) // or a flood returns at once
 		}
 		return release, err
 	})
+}
+
+// acquireRequestSlots takes the session's slot first, so that its backlog does not wait in its user's queue.
+func (a *Authorizer) acquireRequestSlots(
+	ctx context.Context, kind string, caller *fsm.SessionRecord,
+) (release func(), err error) {
+	releaseSession, err := a.sessionRequests.Acquire(ctx, kind+" "+caller.ID.String())
+	if err != nil {
+		return nil, err
+	}
+	releaseUser, err := a.userRequests.Acquire(ctx, kind+" "+ShareOf(caller))
+	if err != nil {
+		releaseSession()
+		return nil, err
+	}
+	return func() {
+		releaseUser()
+		releaseSession()
+	}, nil
 }

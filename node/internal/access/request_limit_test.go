@@ -47,6 +47,35 @@ func TestRequestLimit_HoldsUpOnlyThatUser(t *testing.T) {
 	})
 }
 
+func TestRequestLimit_OneSessionLeavesSlotToItsUser(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		stolen := s.AddUser(t, "ann", accessPassword)
+		own, err := s.Login(t.Context(), contract.Call{}, session.Login{User: "ann", Password: accessPassword})
+		if err != nil {
+			t.Fatal(err)
+		}
+		list := func(key session.Key) error { // keeps its slot
+			ctx, _ := contract.WithRequestSlot(t.Context(), "GET")
+			_, err := s.ListSessions(ctx, contract.Call{Key: key}, session.Filter{User: "ann"}, session.PageRequest{})
+			return err
+		}
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		for range 100 {
+			flood.Go(func() { _ = list(stolen) })
+		}
+		synctest.Wait()
+		if err := list(own.Key); err != nil {
+			t.Errorf("beside a flood with another session: %v", err)
+		}
+		if err := list(own.Key); session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("the user's fourth request: got %v, want overloaded", err)
+		}
+	})
+}
+
 // A login with a key and attributes waits for a request slot after its password check. Time is simulated.
 func TestRequestLimit_WaitingLoginsHoldUpNoPasswordCheck(t *testing.T) {
 	t.Parallel()
