@@ -148,9 +148,10 @@ paths:
       summary: Revoke all sessions that match a filter
       description: |
         Revokes exactly the sessions that a list with the same filters would return at one point in time, and responds
-        when all are revoked. Requires either at least one filter or `all=true`. A filter that names only a user also
-        revokes that user's site keys. If that user has more than 10,000 sessions, the request acts as
-        `DELETE /v1/users/{user}/sessions`.
+        when all are revoked. Requires either at least one filter or `all=true`. With a filter that names only a user,
+        the request acts as `DELETE /v1/users/{user}/sessions`, which also ends the user's site keys and setup link.
+        If the request timeout ends after some sessions were revoked, the response is `outcome_unknown`, and a
+        repetition continues.
       parameters:
         - $ref: "#/components/parameters/FilterUser"
         - $ref: "#/components/parameters/FilterUserPrefix"
@@ -1292,7 +1293,6 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
-        "409": {$ref: "#/components/responses/Conflict"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
@@ -2285,7 +2285,7 @@ components:
           type: string
           description: |
             The reason for a `reset`: `requested`, `compacted` (the events are no longer retained) or `history` (the
-            cluster was restored).
+            cluster was restored). A webhook can also get `rejected` (its receiver has not accepted an event).
     Credentials:
       type: object
       additionalProperties: false

@@ -122,7 +122,8 @@ func (c *Client) Sessions(
 	})
 }
 
-// RevokeSessions revokes the sessions that match f. A zero f is rejected: see RevokeAllSessions.
+// RevokeSessions revokes the sessions that match f. A zero f is rejected: see RevokeAllSessions. If f names only a
+// user, it acts as RevokeUserSessions.
 func (c *Client) RevokeSessions(
 	ctx context.Context, filter session.Filter, options ...Option,
 ) (session.RevokeResult, error) {

@@ -118,3 +118,25 @@ func (s *state) mayRevokeByIdentity(by caller, source identitySource) bool {
 	}
 	return s.mayActUnderPolicy(by, source.policy())
 }
+
+// IdentityOwner returns the user of the oldest session that c names, or the zero KeyOwner if there is none.
+func (m *Machine) IdentityOwner(c *fsmpb.RevokeIdentity) KeyOwner {
+	return withReadLock(m, func(s *state) KeyOwner {
+		oldest := s.sessions.oldestOfEachSource(revokedIdentity(c))
+		if len(oldest) == 0 {
+			return KeyOwner{}
+		}
+		r := s.sessions.at(s.sessions.order.Find(oldest[0].seq))
+		return KeyOwner{Name: string(s.users.name(r.user))}
+	})
+}
+
+// CheckLogoutTokenUnused returns CodeExists if this node knows that a logout token has been used.
+func (m *Machine) CheckLogoutTokenUnused(token contract.ProviderIdentityHash) error {
+	return withReadLock(m, func(s *state) error {
+		if err := s.logoutTokens.CheckUnused(token); err != nil {
+			return err
+		}
+		return nil
+	})
+}

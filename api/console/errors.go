@@ -113,7 +113,9 @@ func errorText(e *session.Error) string {
 	case session.CodeNoQuorum:
 		return "A majority of the servers is unreachable."
 	case session.CodeOutcomeUnknown, session.CodeIndexTimeout:
-		return "The request timed out. The change may have been applied: check before you try again."
+		if !errors.Is(e, contract.ErrPartlyApplied) { // whose message says what was applied
+			return "The request timed out. The change may have been applied: check before you try again."
+		}
 	case session.CodeInternal:
 		return "Internal error. See the server log for the cause."
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -88,7 +89,7 @@ func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (co
 		return count, err
 	}
 	revoked, err = c.service.RevokeUserSessions(ctx, req.Call, name, session.UserSessionFilter{Permanent: true})
-	return count + revoked.Count, err
+	return count + revoked.Count, contract.ErrRequestPartlyApplied(err, count, "some of the sessions were ended")
 }
 
 // addRevokedCountParam adds the number of revoked sessions to a return path, so that the page can report it.

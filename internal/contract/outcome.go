@@ -3,6 +3,7 @@ package contract
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/session"
@@ -84,6 +85,9 @@ func AsError(op string, err error) error {
 // ErrNoSpace is the cause of the error with which a log rejects a command while its disk or store is full.
 var ErrNoSpace = errors.New("only reserved space is left")
 
+// ErrPartlyApplied is a cause of the errors that ErrRequestPartlyApplied has wrapped.
+var ErrPartlyApplied = errors.New("a part of the request was applied")
+
 // ErrRequestPartlyApplied wraps the error of a request that consists of several writes, of which done have succeeded.
 // If done is 0, it returns err. Otherwise it returns CodeOutcomeUnknown, with action describing the successful writes.
 func ErrRequestPartlyApplied(err error, done int, action string) error {
@@ -91,8 +95,10 @@ func ErrRequestPartlyApplied(err error, done int, action string) error {
 	if !errors.As(err, &e) || done == 0 {
 		return err
 	}
+	const advice = "; retry for the rest"
 	partial := *e
+	partial.Err = errors.Join(ErrPartlyApplied, e.Err)
 	partial.Code = session.CodeOutcomeUnknown
-	partial.Message = action + ", then: " + e.Message + "; retry for the rest"
+	partial.Message = action + ", then: " + strings.TrimSuffix(e.Message, advice) + advice
 	return &partial
 }

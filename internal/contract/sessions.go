@@ -69,7 +69,7 @@ type Sessions interface {
 	// ListSessions lists active sessions. A caller without ScopeRead must filter by their own user.
 	ListSessions(ctx context.Context, c Call, f session.Filter, p session.PageRequest) (session.SessionList, error)
 	// RevokeSessions revokes exactly the sessions that ListSessions would have returned at one point in time, and returns
-	// when all are revoked.
+	// when all are revoked. If f names only a user, it acts as RevokeUserSessions.
 	RevokeSessions(ctx context.Context, c Call, f session.Filter) (session.RevokeResult, error)
 	// GetSession and RevokeSession are for the session's user and callers with ScopeRead or ScopeRevoke, respectively.
 	// For others the session does not exist.

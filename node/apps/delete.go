@@ -8,15 +8,15 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/internal/access"
-	"github.com/hydrastore/hydrastore/node/sessions"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxDeleteAttempts bounds the retries for an application that keeps creating sessions while it is being deleted.
-const maxDeleteAttempts = 5
+// removalPoll is how often a deletion checks whether the application's ended sessions have been removed.
+const removalPoll = 100 * time.Millisecond
 
 // DeleteApplication revokes an application's keys, then its sessions, and deletes it. The keys go first so that it
-// creates no more sessions. If a later step fails, repeating the call completes the deletion. It requires role admin.
+// creates no more sessions. If a later step fails, the error is CodeOutcomeUnknown, and repeating the call continues
+// the deletion. It requires role admin.
 func (s *ApplicationService) DeleteApplication(
 	ctx context.Context, c contract.Call, name string,
 ) (session.RevokeResult, error) {
@@ -33,41 +33,52 @@ func (s *ApplicationService) DeleteApplication(
 	if _, err := s.current(folded); err != nil {
 		return session.RevokeResult{}, err
 	}
-	for _, permanent := range []bool{true, false} {
-		if _, err := s.core.Write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
-			RevokeUserSessions: &fsmpb.RevokeUserSessions{
-				User: folded, Permanent: permanent, Caller: p.Caller(contract.ScopeAdmin),
-			},
-		}}); err != nil {
-			return session.RevokeResult{}, err
-		}
+	if err := s.revokeKeys(ctx, p, folded, true); err != nil {
+		return session.RevokeResult{}, err
 	}
-	return s.purge(ctx, p, folded)
+	revoked, err := s.purge(ctx, p, folded)
+	if session.CodeOf(err) == session.CodeNotFound { // a concurrent call has deleted it
+		return revoked, err
+	}
+	return revoked, contract.ErrRequestPartlyApplied(err, 1, "the application's keys were revoked")
 }
 
-// purge revokes an application's sessions and deletes it. It retries because a write that was in flight when the keys
-// were revoked may add a session after the listing.
+// revokeKeys revokes the permanent or the other sessions of an application's own account.
+func (s *ApplicationService) revokeKeys(ctx context.Context, p *access.Principal, name string, permanent bool) error {
+	_, err := s.core.Write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
+		RevokeUserSessions: &fsmpb.RevokeUserSessions{
+			User: name, Permanent: permanent, Caller: p.Caller(contract.ScopeAdmin),
+		},
+	}})
+	return err
+}
+
+// purge deletes an application whose permanent keys are revoked. It retries until ctx is done, because this node may
+// not have applied the last session yet, and sessions that have ended count until they are removed.
 func (s *ApplicationService) purge(
 	ctx context.Context, p *access.Principal, name string,
-) (revoked session.RevokeResult, err error) {
+) (session.RevokeResult, error) {
+	if err := s.revokeKeys(ctx, p, name, false); err != nil {
+		return session.RevokeResult{}, err
+	}
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
 		Name: name, Caller: p.Caller(contract.ScopeAdmin),
 	}}}
-	for range maxDeleteAttempts {
-		part, err := s.sessions.RevokeApplicationSessions(ctx, p, name)
+	count := 0
+	for {
+		revoked, err := s.sessions.RevokeApplicationSessions(ctx, p, name)
 		if err != nil {
-			return session.RevokeResult{}, sessions.ErrPartlyRevoked(err, revoked.Count)
+			return session.RevokeResult{}, err
 		}
-		revoked.Count += part.Count
-		if revoked.ResponseMeta, err = s.core.Write(ctx, remove); session.CodeOf(err) != session.CodeConflict {
-			return revoked, err
+		count += revoked.Count
+		meta, err := s.core.Write(ctx, remove)
+		if session.CodeOf(err) != session.CodeConflict {
+			return session.RevokeResult{Count: count, ResponseMeta: meta}, err
+		}
+		select {
+		case <-time.After(removalPoll):
+		case <-ctx.Done():
+			return session.RevokeResult{}, session.Errorf(session.CodeUnavailable, "its ended sessions await removal")
 		}
 	}
-	return session.RevokeResult{}, sessions.ErrPartlyRevoked(errApplicationBusy(), revoked.Count)
-}
-
-// errApplicationBusy rejects deleting an application that keeps creating sessions.
-func errApplicationBusy() *session.Error {
-	return &session.Error{Code: session.CodeConflict, Field: "application", RetryAfter: time.Second,
-		Message: "the application is still creating sessions; stop it and try again"}
 }

@@ -22,6 +22,10 @@ const (
 	groupExpensive   = "expensive"    // see WithExtraWork
 )
 
+// providerLogouts is the Flow.ServicePolicy of back-channel logouts; no policy has that name. Their users thus take
+// turns, and cannot fill that flow with their own requests.
+const providerLogouts = "(identity providers)"
+
 // Flow names the share of the log that a command uses. Groups have equal shares, and so do the owners within a group.
 type Flow struct {
 	Group string
@@ -111,6 +115,8 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 		}
 	}
 	switch {
+	case c.GetRevokeIdentity() != nil && caller.GetSystem():
+		return Flow{Group: groupRevocations, Owner: m.IdentityOwner(c.GetRevokeIdentity()), ServicePolicy: providerLogouts}
 	case isRevocation(c) && owner.IsApplication:
 		return applicationRevocationFlow(owner)
 	case isRevocation(c) && key != nil && owner == fsm.KeyOwner{}:
@@ -205,7 +211,7 @@ func isChunkOfImport(c *fsmpb.Command, m *fsm.Machine) bool {
 func isMaintenance(c *fsmpb.Command) bool {
 	switch c.Kind.(type) {
 	case *fsmpb.Command_NoOp, *fsmpb.Command_TouchBatch, *fsmpb.Command_HoldLease, *fsmpb.Command_ReportMemory,
-		*fsmpb.Command_RevalidateSession, *fsmpb.Command_ReplaceSealed:
+		*fsmpb.Command_RevalidateSession, *fsmpb.Command_RecheckUser, *fsmpb.Command_ReplaceSealed:
 		return true
 	}
 	return false

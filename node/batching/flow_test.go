@@ -1,11 +1,15 @@
 package batching_test
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 func TestCallerKeyHash_IsKeyThatClientPresented(t *testing.T) {
@@ -88,5 +92,34 @@ func TestFlowOf_BackgroundWritesOfApplicationHaveLimitedShare(t *testing.T) {
 		if !within || beyond {
 			t.Errorf("%s: accepted within the share: %t, and beyond it: %t", name, within, beyond)
 		}
+	}
+}
+
+func TestFlowOf_LogoutOfProviderHasOwnShareForItsUser(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	identity := session.ProviderIdentity{Issuer: "https://id.example.org", Subject: "1"}
+	login := session.Login{User: "ann", Trusted: true, Identity: &identity}
+	issued, err := s.Login(t.Context(), contract.Call{Operator: true}, login)
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, err := s.Log.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := fsm.New(fsm.Options{})
+	if err := m.Restore(bytes.NewReader(state)); err != nil {
+		t.Fatal(err)
+	}
+	subject, key := contract.SubjectHash(identity), issued.Key.Hash()
+	byProvider := batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{
+		RevokeIdentity: &fsmpb.RevokeIdentity{Caller: &fsmpb.Caller{System: true}, SubjectHash: subject[:]},
+	}}, m)
+	byUser := batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{
+		RevokeSession: &fsmpb.RevokeSession{KeyHash: key[:]},
+	}}, m)
+	if byProvider.Owner.Name != "ann" || byProvider.Share() == byUser.Share() {
+		t.Errorf("got %+v, want a flow of ann other than %+v", byProvider, byUser)
 	}
 }

@@ -112,6 +112,13 @@ func TestSetupLink_EndsWithChangeOfUser(t *testing.T) {
 			},
 			contract.ErrSetupLinkInvalid(),
 		},
+		"sessions revoked by filter": {
+			func(s *nodetest.Server) error {
+				_, err := s.RevokeSessions(t.Context(), byOperator, session.Filter{User: "ada"})
+				return err
+			},
+			contract.ErrSetupLinkInvalid(),
+		},
 		"deleted": {
 			func(s *nodetest.Server) error { _, err := s.DeleteUser(t.Context(), byOperator, "ada"); return err },
 			contract.ErrSetupLinkInvalid(),

@@ -3,6 +3,7 @@ package sessions
 import (
 	"context"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -13,7 +14,20 @@ func (s *RevocationService) RevokeListed(ctx context.Context, ids []session.ID) 
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	return s.revokeByIDs(ctx, operator, ids, false, session.ResponseMeta{})
+	r := s.newBulkRevocation(operator, session.ResponseMeta{})
+	err = r.revoke(ctx, ids)
+	return r.done, err
+}
+
+// RevokeMatching revokes the sessions that match, as the operator.
+func (s *RevocationService) RevokeMatching(
+	ctx context.Context, match func(fsm.SessionRecord) bool,
+) (session.RevokeResult, error) {
+	operator, err := s.authorizer.AuthorizeWrite(ctx, contract.Call{Operator: true}, contract.ScopeRevoke)
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	return s.revokeSelected(ctx, operator, session.ResponseMeta{}, selection{match: match})
 }
 
 // SetYield replaces the pass through the run queue. No request may be in progress.

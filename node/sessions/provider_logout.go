@@ -30,6 +30,9 @@ func (s *RevocationService) RevokeIdentity(
 		TokenHash:   encodeIdentityHash(e.Token),
 	}
 	if e.Token != (contract.ProviderIdentityHash{}) {
+		if err := s.fsm.CheckLogoutTokenUnused(e.Token); err != nil { // a replay needs no key, and must not reach the log
+			return session.RevokeResult{}, err
+		}
 		revoke.TokenExpiryMs = s.fsm.WallOffset().ClockMS(e.TokenExpiry)
 	}
 	for _, realm := range e.Realms {
@@ -42,7 +45,7 @@ func (s *RevocationService) RevokeIdentity(
 	for {
 		result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: revoke}})
 		if err != nil {
-			return session.RevokeResult{}, ErrPartlyRevoked(err, done.Count)
+			return session.RevokeResult{}, errPartlyRevoked(err, done.Count)
 		}
 		done.Count += int(result.GetCount())
 		done.ResponseMeta = s.core.ResponseMetaForWrite(index)

@@ -12,10 +12,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// RevokeSessions revokes the sessions that ListSessions would return for f at one read index, and also the site
-// keys if f names only a user. Those of other users require contract.ScopeRevoke. It revokes in batches and returns
-// their count when all are done. A failure after the first batch is reported by ErrPartlyRevoked. If f names only a
-// user, who has more than maxUserRevokesByID sessions, it acts as RevokeUserSessions.
+// RevokeSessions revokes the sessions that ListSessions would return for f at one read index. Those of other users
+// require contract.ScopeRevoke. It revokes in batches and returns their count when all are done. A failure after the
+// first batch is reported by errPartlyRevoked. If f names only a user, it acts as RevokeUserSessions, which also ends
+// the user's site keys and setup link.
 func (s *RevocationService) RevokeSessions(
 	ctx context.Context, c contract.Call, f session.Filter,
 ) (session.RevokeResult, error) {
@@ -32,27 +32,10 @@ func (s *RevocationService) RevokeSessions(
 	if err := s.authorizer.TouchCaller(ctx, p); err != nil {
 		return session.RevokeResult{}, err
 	}
-	namesOnlyUser := f.User != "" && f == (session.Filter{User: f.User})
-	if user, _ := s.fsm.User(f.User); namesOnlyUser && user.Sessions > maxUserRevokesByID {
+	if f.User != "" && f == (session.Filter{User: f.User}) {
 		return s.revokeInOneEntry(ctx, &fsmpb.RevokeUserSessions{User: f.User, Caller: p.CallerOrOwner(contract.ScopeRevoke)})
 	}
-	ids, own, err := s.selectIDs(ctx, f, p.Session().ID, func(fsm.SessionRecord) bool { return true })
-	if err != nil {
-		return session.RevokeResult{}, err
-	}
-	if namesOnlyUser {
-		keys, _, err := s.selectIDs(ctx, session.Filter{User: f.User, Permanent: true}, session.ID{}, isSiteKey)
-		if err != nil {
-			return session.RevokeResult{}, err
-		}
-		ids = append(ids, keys...)
-	}
-	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForRead(c, p.ReadPoint()))
-}
-
-func isSiteKey(r fsm.SessionRecord) bool {
-	_, found := r.Audience.KeySite()
-	return found
+	return s.revokeSelected(ctx, p, s.core.ResponseMetaForRead(c, p.ReadPoint()), selection{filter: f})
 }
 
 // RevokeSession revokes a session by id. It is for the session's user and callers with contract.ScopeRevoke; for others
@@ -134,19 +117,10 @@ func (s *RevocationService) revokeByNumbers(
 	if err := p.RequireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
 		return session.RevokeResult{}, err
 	}
-	var ids []session.ID
-	own := false
-	for _, permanent := range []bool{false, true} {
-		part, ownPart, err := s.selectIDs(
-			ctx, session.Filter{User: user, Permanent: permanent}, p.Session().ID,
-			func(r fsm.SessionRecord) bool { return named[r.Number] && p.Reaches(r) },
-		)
-		if err != nil {
-			return session.RevokeResult{}, err
-		}
-		ids, own = append(ids, part...), own || ownPart
-	}
-	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForWrite(p.ReadPoint().Index))
+	isNamed := func(r fsm.SessionRecord) bool { return named[r.Number] && p.Reaches(r) }
+	return s.revokeSelected(ctx, p, s.core.ResponseMetaForWrite(p.ReadPoint().Index),
+		selection{filter: session.Filter{User: user}, match: isNamed},
+		selection{filter: session.Filter{User: user, Permanent: true}, match: isNamed})
 }
 
 // revokeWithinPolicy is RevokeUserSessions for a confined key.
@@ -156,16 +130,12 @@ func (s *RevocationService) revokeWithinPolicy(
 	if err := p.RequireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
 		return session.RevokeResult{}, err
 	}
-	ids, own, err := s.selectIDs(ctx, session.Filter{User: user, Permanent: which.Permanent}, p.Session().ID,
-		func(r fsm.SessionRecord) bool {
-			// the caller would end with its parent, and its delegated sessions stay with it
-			isCurrent := r.ID == p.Session().ID || r.ID == p.Session().Parent || r.Parent == p.Session().ID
-			return p.Reaches(r) && (!which.ExceptCurrent || !isCurrent)
-		})
-	if err != nil {
-		return session.RevokeResult{}, err
+	match := func(r fsm.SessionRecord) bool {
+		isCurrent := r.ID == p.Session().ID || r.ID == p.Session().Parent // the caller would end with its parent
+		return p.Reaches(r) && (!which.ExceptCurrent || !isCurrent)
 	}
-	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForWrite(p.ReadPoint().Index))
+	filter := session.Filter{User: user, Permanent: which.Permanent}
+	return s.revokeSelected(ctx, p, s.core.ResponseMetaForWrite(p.ReadPoint().Index), selection{filter, match})
 }
 
 // currentSessionID returns the session that "except=current" refers to: the caller's own, or the one that it presents.

@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 
@@ -18,79 +19,106 @@ const (
 	// maxConcurrentRevokes is the full batches that a node sends at once, and one that waits. A longer backlog would be
 	// shed long before the request's deadline.
 	maxConcurrentRevokes = 5
-	// maxUserRevokesByID is the number of sessions above which a filter for one user revokes them in one log entry. An
-	// application can give a user more sessions than can be revoked by id within the request timeout.
-	maxUserRevokesByID = 10_000
+	// revokeRoundSize is the number of listed sessions from which an admin's revocation begins before the list is
+	// complete. A list of millions would take the whole request timeout, at each attempt.
+	revokeRoundSize = 10_000
 	// revokePageSize is the number of sessions collected per lock acquisition.
 	revokePageSize = session.MaxPageSize
 )
 
-// selectIDs returns the ids of the existing sessions that pass both the filter f and the function match. The caller's
-// own session is returned separately.
-func (s *RevocationService) selectIDs(
-	ctx context.Context, f session.Filter, caller session.ID, match func(fsm.SessionRecord) bool,
-) (ids []session.ID, own bool, err error) {
-	last := s.fsm.LastSessionSeq()
-	list := scan.For(s.fsm, f, false)
-	var after uint64
-	for done := false; !done; {
-		if ctx.Err() != nil {
-			return nil, false, &session.Error{
-				Code:    session.CodeUnavailable,
-				Message: "listing the sessions exceeded the request timeout; nothing was revoked; use a narrower filter",
-			}
-		}
-		var part []fsm.SessionRecord
-		part, after, done = list(f, after, last, revokePageSize, scan.Budget)
-		for _, r := range part {
-			if !match(r) {
-				continue
-			}
-			if r.ID == caller {
-				own = true
-			} else {
-				ids = append(ids, r.ID)
-			}
-		}
-	}
-	return ids, own, nil
+// selection describes sessions to revoke.
+type selection struct {
+	filter session.Filter
+	match  func(fsm.SessionRecord) bool // a further condition; nil = none
 }
 
-// revokeByIDs revokes sessions in batches, the caller's own last.
-func (s *RevocationService) revokeByIDs(
-	ctx context.Context, p *access.Principal, ids []session.ID, own bool, meta session.ResponseMeta,
+// revokeSelected revokes the selected sessions that exist now, the caller's own last. meta is that of the result if
+// there are none. Only an admin's are revoked in rounds: for other callers, one privileged session must fail the whole
+// request.
+func (s *RevocationService) revokeSelected(
+	ctx context.Context, p *access.Principal, meta session.ResponseMeta, selections ...selection,
 ) (session.RevokeResult, error) {
-	if !p.IsOperator() && !slices.Contains(p.Session().Roles, session.RoleAdmin) {
-		for part := range slices.Chunk(ids, fsm.MaxRevokeIDs) { // before the first batch; apply checks each one again
-			if s.fsm.HasPrivilegedSession(part, p.Session().User) {
-				return session.RevokeResult{}, contract.ErrPrivilegedTarget()
+	r := s.newBulkRevocation(p, meta)
+	var ids, own []session.ID
+	for id, err := range s.listSelected(ctx, selections) {
+		switch {
+		case err != nil:
+			return session.RevokeResult{}, errPartlyRevoked(err, r.done.Count)
+		case id == p.Session().ID:
+			own = append(own, id)
+		default:
+			ids = append(ids, id)
+		}
+		if len(ids) == revokeRoundSize && isAdmin(p) {
+			if err := r.revoke(ctx, ids); err != nil {
+				return session.RevokeResult{}, err
 			}
+			ids = nil
 		}
 	}
-	r := &bulkRevocation{
-		core: s.core, caller: p.CallerOrOwner(contract.ScopeRevoke), done: session.RevokeResult{ResponseMeta: meta},
+	if err := s.checkMayRevoke(p, ids); err != nil {
+		return session.RevokeResult{}, err
 	}
-	for len(ids) > 0 {
-		n := s.fsm.RevocationBatchLen(ids)
-		r.startBatch(ctx, ids[:n])
-		ids = ids[n:]
+	if err := r.revoke(ctx, ids); err != nil {
+		return session.RevokeResult{}, err
 	}
-	if err := r.wait(); err != nil {
-		return session.RevokeResult{}, ErrPartlyRevoked(err, r.done.Count)
-	}
-	if own {
-		r.startBatch(ctx, []session.ID{p.Session().ID}) // last: its key authorizes the other batches
-		if err := r.wait(); err != nil {
-			return session.RevokeResult{}, ErrPartlyRevoked(err, r.done.Count)
-		}
+	if err := r.revoke(ctx, own); err != nil { // last: its key authorizes the other batches
+		return session.RevokeResult{}, err
 	}
 	r.done.Node = s.owner
 	return r.done, nil
 }
 
+// listSelected iterates over the IDs of the selected sessions that exist at its start. It yields an error if ctx ends.
+func (s *RevocationService) listSelected(ctx context.Context, selections []selection) iter.Seq2[session.ID, error] {
+	return func(yield func(session.ID, error) bool) {
+		last := s.fsm.LastSessionSeq()
+		for _, selected := range selections {
+			list := scan.For(s.fsm, selected.filter, false)
+			var after uint64
+			for done := false; !done; {
+				if ctx.Err() != nil {
+					yield(session.ID{}, errListingTimeout())
+					return
+				}
+				var page []fsm.SessionRecord
+				page, after, done = list(selected.filter, after, last, revokePageSize, scan.Budget)
+				for _, r := range page {
+					matches := selected.match == nil || selected.match(r)
+					if matches && !yield(r.ID, nil) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+func errListingTimeout() error {
+	return session.Errorf(session.CodeUnavailable, "listing the sessions exceeded the request timeout")
+}
+
+func isAdmin(p *access.Principal) bool {
+	return p.IsOperator() || slices.Contains(p.Session().Roles, session.RoleAdmin)
+}
+
+// checkMayRevoke rejects a request before its first batch. Apply checks each batch again.
+func (s *RevocationService) checkMayRevoke(p *access.Principal, ids []session.ID) error {
+	if isAdmin(p) {
+		return nil
+	}
+	for part := range slices.Chunk(ids, fsm.MaxRevokeIDs) {
+		if s.fsm.HasPrivilegedSession(part, p.Session().User) {
+			return contract.ErrPrivilegedTarget()
+		}
+	}
+	return nil
+}
+
 // bulkRevocation revokes many sessions with concurrent commands.
 type bulkRevocation struct {
 	core   *core.Core
+	fsm    *fsm.Machine
 	caller *fsmpb.Caller
 
 	slots chan struct{}
@@ -101,12 +129,27 @@ type bulkRevocation struct {
 	err   error // the worst so far
 }
 
+func (s *RevocationService) newBulkRevocation(p *access.Principal, meta session.ResponseMeta) *bulkRevocation {
+	return &bulkRevocation{
+		core: s.core, fsm: s.fsm, caller: p.CallerOrOwner(contract.ScopeRevoke),
+		slots: make(chan struct{}, maxConcurrentRevokes), done: session.RevokeResult{ResponseMeta: meta},
+	}
+}
+
+// revoke revokes sessions in batches, and waits for them. It returns the worst error, as errPartlyRevoked.
+func (r *bulkRevocation) revoke(ctx context.Context, ids []session.ID) error {
+	for len(ids) > 0 {
+		n := r.fsm.RevocationBatchLen(ids)
+		r.startBatch(ctx, ids[:n])
+		ids = ids[n:]
+	}
+	r.work.Wait()
+	return errPartlyRevoked(r.err, r.done.Count)
+}
+
 // startBatch revokes a batch in a new goroutine, unless another batch has failed. It blocks while too many are in
 // flight.
 func (r *bulkRevocation) startBatch(ctx context.Context, part []session.ID) {
-	if r.slots == nil {
-		r.slots = make(chan struct{}, maxConcurrentRevokes)
-	}
 	r.slots <- struct{}{}
 	r.mu.Lock()
 	failed := r.err != nil
@@ -141,16 +184,8 @@ func (r *bulkRevocation) revokeBatch(ctx context.Context, batch []session.ID) {
 	}
 }
 
-// wait waits for all batches and returns the worst error.
-func (r *bulkRevocation) wait() error {
-	r.work.Wait()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.err
-}
-
-// ErrPartlyRevoked reports that a bulk revocation failed with err after revoking some sessions.
-func ErrPartlyRevoked(err error, revoked int) error {
+// errPartlyRevoked reports that a bulk revocation failed with err after revoking some sessions.
+func errPartlyRevoked(err error, revoked int) error {
 	return contract.ErrRequestPartlyApplied(err, revoked, "some of the sessions were ended")
 }
 
@@ -158,10 +193,5 @@ func ErrPartlyRevoked(err error, revoked int) error {
 func (s *RevocationService) RevokeApplicationSessions(
 	ctx context.Context, p *access.Principal, application string,
 ) (session.RevokeResult, error) {
-	all := func(fsm.SessionRecord) bool { return true }
-	ids, _, err := s.selectIDs(ctx, session.Filter{Application: application}, session.ID{}, all)
-	if err != nil {
-		return session.RevokeResult{}, err
-	}
-	return s.revokeByIDs(ctx, p, ids, false, session.ResponseMeta{})
+	return s.revokeSelected(ctx, p, session.ResponseMeta{}, selection{filter: session.Filter{Application: application}})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -39,6 +40,31 @@ func TestRevokeSessions_ManyOfOneUserNeedOneEntry(t *testing.T) {
 	}
 }
 
+func TestRevokeSessions_ProgressesIfListingTimesOut(t *testing.T) {
+	t.Parallel()
+	const stored = 25_000
+	s := nodetest.New(t, nodetest.Options{})
+	s.Populate(t, stored)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	listed := 0
+	_, err := s.RevokeMatching(ctx, func(fsm.SessionRecord) bool {
+		listed++
+		if listed == stored/2 {
+			cancel()
+		}
+		return true
+	})
+	left := s.SessionCount()
+	if session.CodeOf(err) != session.CodeOutcomeUnknown || left == stored {
+		t.Fatalf("got %v and %d sessions, want a partial revocation", err, left)
+	}
+	got, err := s.RevokeSessions(t.Context(), contract.Call{Operator: true}, session.Filter{})
+	if err != nil || got.Count != left || s.SessionCount() != 0 {
+		t.Errorf("the retry has revoked %d of %d sessions: %v", got.Count, left, err)
+	}
+}
+
 // loginsWithDelegations creates n sessions of one user and identity, each with all the delegated sessions it may have.
 func loginsWithDelegations(t *testing.T, s *nodetest.Server, n int, id session.ProviderIdentity) (ids []session.ID) {
 	t.Helper()
@@ -70,6 +96,37 @@ func TestRevokeIdentity_DeclaresItsWork(t *testing.T) {
 	}
 	if s.Log.DeclaredWork() == 0 {
 		t.Error("the revocation of 130 sessions declared no work")
+	}
+}
+
+func TestRevokeIdentity_ReplayDoesNotReachLog(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	logout := contract.ProviderLogout{
+		ProviderIdentity: session.ProviderIdentity{Issuer: "https://id.example.org", Subject: "ada"},
+		Token:            contract.ProviderIdentityHash{1}, TokenExpiry: s.Now().Add(time.Minute),
+	}
+	before := s.Log.AppliedIndex()
+	for _, want := range []session.Code{"", session.CodeExists} {
+		if _, err := s.RevokeIdentity(t.Context(), contract.Call{Operator: true}, logout); session.CodeOf(err) != want {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if entries := s.Log.AppliedIndex() - before; entries != 1 {
+		t.Errorf("a logout and its replay took %d entries, want 1", entries)
+	}
+}
+
+func TestRevokeSessions_HelpDeskRevokesAllOrNone(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	s.Populate(t, 11_000)
+	helpDesk := s.AddUser(t, "desk", "ada-password", session.RoleHelpDesk)
+	s.AddUser(t, "root", "ada-password", session.RoleAdmin)
+	before := s.SessionCount()
+	_, err := s.RevokeSessions(t.Context(), contract.Call{Key: helpDesk}, session.Filter{})
+	if session.CodeOf(err) != session.CodeForbidden || s.SessionCount() != before {
+		t.Errorf("got %v and %d of %d sessions, want a rejection without effect", err, s.SessionCount(), before)
 	}
 }
 

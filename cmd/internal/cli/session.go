@@ -144,7 +144,7 @@ func (p *Program) sessionRevokeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "revoke [ID…]", Short: "Revoke sessions by ID or filter",
 		Long: `Revokes the given sessions, or those that match the filters. Preview them with "hydrastore session list".
---of-user alone also revokes the user's site keys.
+--of-user alone logs the user out on all nodes, and also ends the user's site keys and setup link.
 --all revokes every non-permanent session in the cluster, including your own.`,
 		Args: cobra.ArbitraryArgs,
 	}

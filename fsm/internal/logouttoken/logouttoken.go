@@ -31,7 +31,13 @@ func (t *Table) Check(hash contract.ProviderIdentityHash, expiryMS int64) *sessi
 		return session.Invalid("token", "has expired")
 	case expiryMS > now+contract.MaxLogoutTokenLifetime.Milliseconds():
 		return session.Invalid("token", "is valid for longer than %v", contract.MaxLogoutTokenLifetime)
-	case t.used.Get(table.PadKey(hash), now) != nil:
+	}
+	return t.CheckUnused(hash)
+}
+
+// CheckUnused returns CodeExists for a token that has been used.
+func (t *Table) CheckUnused(hash contract.ProviderIdentityHash) *session.Error {
+	if t.used.Get(table.PadKey(hash), t.env.ClockMS) != nil {
 		return &session.Error{Code: session.CodeExists, Field: "token", Message: "this logout token has been used"}
 	}
 	return nil

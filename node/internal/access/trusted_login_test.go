@@ -78,6 +78,8 @@ func TestTrustedLogin_ConfinedToPolicyOfLimitedService(t *testing.T) {
 		_, err = f.service.RevokeUserSessions(ctx, own, "ann", which)
 		f.wantCode("revoke the user's sessions", err, "")
 	}
+	_, err = f.service.Check(ctx, contract.Call{Key: delegated.Key})
+	f.wantCode("check the caller's delegated session", err, session.CodeUnauthenticated)
 	_, err = f.service.Check(ctx, sibling)
 	f.wantCode("check under the same policy", err, session.CodeUnauthenticated)
 	_, err = f.service.RevokeUserSessions(ctx, own, "ann", session.UserSessionFilter{})
