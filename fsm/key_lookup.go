@@ -158,31 +158,42 @@ type KeyOwner struct {
 	IsApplication bool
 }
 
-// KeyOwner returns the owner of a valid key, or the zero value.
+// KeyOwner returns the owner of a valid key, or the zero KeyOwner.
 func (m *Machine) KeyOwner(h session.KeyHash) KeyOwner {
+	if k := m.DescribeKey(h); !k.IsSuperseded {
+		return k.Owner
+	}
+	return KeyOwner{}
+}
+
+// KeyDescription is what admission needs to know about a key.
+type KeyDescription struct {
+	Owner         KeyOwner
+	ServicePolicy string // the policy of the key's session if a service has created it; otherwise ""
+	IsSuperseded  bool
+	IsDeviceBound bool
+}
+
+// DescribeKey describes a key of an active session. It returns the zero value for any other.
+func (m *Machine) DescribeKey(h session.KeyHash) KeyDescription {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := stateOf(m)
-	slot, _ := s.findValidKey(h, m.self())
+	slot, state := s.findSessionAndKeyState(h, m.self())
 	if slot == 0 {
-		return KeyOwner{}
+		return KeyDescription{}
 	}
 	r := s.sessions.at(slot)
+	k := KeyDescription{IsSuperseded: state == keySuperseded, IsDeviceBound: r.requiresDeviceBinding()}
 	if a := s.applicationOfKey(r); a != nil {
-		return KeyOwner{Name: a.Settings().Name, IsApplication: true}
+		k.Owner = KeyOwner{Name: a.Settings().Name, IsApplication: true}
+		return k
 	}
-	return KeyOwner{Name: username.ShareOwner(string(s.users.name(r.user)))}
-}
-
-// ServicePolicy returns the policy of a valid key's session if a service has created it, and otherwise "".
-func (m *Machine) ServicePolicy(h session.KeyHash) string {
-	return withReadLock(m, func(s *state) string {
-		slot, _ := s.findValidKey(h, m.self())
-		if slot == 0 || !s.sessions.isFromService(s.sessions.at(slot)) {
-			return ""
-		}
-		return s.policies.at(s.sessions.at(slot).policy).Name
-	})
+	k.Owner = KeyOwner{Name: username.ShareOwner(string(s.users.name(r.user)))}
+	if s.sessions.isFromService(r) {
+		k.ServicePolicy = s.policies.at(r.policy).Name
+	}
+	return k
 }
 
 // KeyExpiry returns when a rotated or device-bound key expires (0 = already expired), or false for any other key. The

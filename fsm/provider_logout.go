@@ -119,15 +119,20 @@ func (s *state) mayRevokeByIdentity(by caller, source identitySource) bool {
 	return s.mayActUnderPolicy(by, source.policy())
 }
 
-// IdentityOwner returns the user of the oldest session that c names, or the zero KeyOwner if there is none.
+// IdentityOwner returns a user whom c logs out, or the zero KeyOwner if there is none.
 func (m *Machine) IdentityOwner(c *fsmpb.RevokeIdentity) KeyOwner {
+	if len(c.RealmUsers) > 0 {
+		return KeyOwner{Name: c.RealmUsers[0]}
+	}
 	return withReadLock(m, func(s *state) KeyOwner {
-		oldest := s.sessions.oldestOfEachSource(revokedIdentity(c))
-		if len(oldest) == 0 {
+		user := s.users.bySubject.Get(identityHash(c.SubjectHash))
+		if oldest := s.sessions.oldestOfEachSource(revokedIdentity(c)); len(oldest) > 0 {
+			user = s.sessions.at(s.sessions.order.Find(oldest[0].seq)).user
+		}
+		if user == 0 {
 			return KeyOwner{}
 		}
-		r := s.sessions.at(s.sessions.order.Find(oldest[0].seq))
-		return KeyOwner{Name: string(s.users.name(r.user))}
+		return KeyOwner{Name: string(s.users.name(user))}
 	})
 }
 

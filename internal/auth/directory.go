@@ -238,10 +238,10 @@ func (d *Directory) readWithoutReferrals(
 ) (directoryEntry, error) {
 	who.controls = []ldap.Control{ldap.NewControlString(controlDomainScope, false, "")}
 	found, err := d.readFromPool(ctx, who, read)
-	if err != nil { // not an outage, which a user with a large entry could otherwise feign
+	if err != nil && !errors.Is(err, ErrRejected) { // no outage, which a user with a large entry could feign
 		return directoryEntry{}, errLookupTooLarge()
 	}
-	return found, nil
+	return found, err
 }
 
 // bindAndSearch binds as the user, which verifies the password, and then reads the user's groups with the user's

@@ -109,10 +109,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	owner := fsm.KeyOwner{Name: caller.GetVerified().GetUser()} // a password can take the place of a key
 	var policy string
 	if len(key) == len(session.KeyHash{}) {
-		owner = m.KeyOwner(session.KeyHash(key))
-		if !owner.IsApplication {
-			policy = m.ServicePolicy(session.KeyHash(key))
-		}
+		owner, policy = ownerOfKey(c, m.DescribeKey(session.KeyHash(key)))
 	}
 	switch {
 	case c.GetRevokeIdentity() != nil && caller.GetSystem():
@@ -137,6 +134,15 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 		return Flow{Group: groupLogins, Owner: owner, ServicePolicy: policy}
 	}
 	return Flow{Group: groupRequests, Owner: owner, ServicePolicy: policy}
+}
+
+// ownerOfKey returns whose share a command with a key uses. A superseded key revokes its session, and no flood of
+// unknown keys must prevent that. That of a device-bound session has no effect without the device, and can be replayed.
+func ownerOfKey(c *fsmpb.Command, k fsm.KeyDescription) (_ fsm.KeyOwner, servicePolicy string) {
+	if k.IsSuperseded && k.IsDeviceBound && c.GetRotateByDevice() == nil {
+		return fsm.KeyOwner{}, ""
+	}
+	return k.Owner, k.ServicePolicy
 }
 
 // keyOf returns the hash of the key that a client presented for a command, or nil, and the command's caller, or nil.

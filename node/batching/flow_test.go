@@ -3,10 +3,12 @@ package batching_test
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -104,14 +106,7 @@ func TestFlowOf_LogoutOfProviderHasOwnShareForItsUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state, err := s.Log.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := fsm.New(fsm.Options{})
-	if err := m.Restore(bytes.NewReader(state)); err != nil {
-		t.Fatal(err)
-	}
+	m := copyState(t, s)
 	subject, key := contract.SubjectHash(identity), issued.Key.Hash()
 	byProvider := batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{
 		RevokeIdentity: &fsmpb.RevokeIdentity{Caller: &fsmpb.Caller{System: true}, SubjectHash: subject[:]},
@@ -121,5 +116,52 @@ func TestFlowOf_LogoutOfProviderHasOwnShareForItsUser(t *testing.T) {
 	}}, m)
 	if byProvider.Owner.Name != "ann" || byProvider.Share() == byUser.Share() {
 		t.Errorf("got %+v, want a flow of ann other than %+v", byProvider, byUser)
+	}
+}
+
+func copyState(t *testing.T, s *nodetest.Server) *fsm.Machine {
+	t.Helper()
+	state, err := s.Log.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := fsm.New(fsm.Options{})
+	if err := m.Restore(bytes.NewReader(state)); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func TestFlowOf_SupersededKeyHasOwnerUnlessItCanBeReplayed(t *testing.T) {
+	t.Parallel()
+	s, operator := nodetest.New(t, nodetest.Options{}), contract.Call{Operator: true}
+	must := func(issued session.IssuedSession, err error) session.IssuedSession {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return issued
+	}
+	offer := session.PolicyChange{DeviceBound: new(session.DeviceOffer)}
+	if _, err := s.PutPolicy(t.Context(), operator, "default", offer); err != nil {
+		t.Fatal(err)
+	}
+	ann := must(s.Login(t.Context(), operator, session.Login{User: "ann", Trusted: true}))
+	must(s.Rotate(t.Context(), contract.Call{Key: ann.Key}))
+	bob := must(s.Login(t.Context(), operator, session.Login{User: "bob", Trusted: true}))
+	registration := contract.DeviceProof{Token: testutil.NewDevice().Register(bob.Registration)}
+	bob = must(s.BindDevice(t.Context(), contract.Call{}, registration))
+	if err := s.Log.Advance(10 * time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	rotated, expired := ann.Key.Hash(), bob.Key.Hash()
+	for want, c := range map[string]*fsmpb.Command{
+		"ann": {Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{KeyHash: rotated[:]}}},
+		"":    {Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{KeyHash: expired[:]}}},
+		"bob": {Kind: &fsmpb.Command_RotateByDevice{RotateByDevice: &fsmpb.RotateByDevice{KeyHash: expired[:]}}},
+	} {
+		if got := batching.FlowOf(c, copyState(t, s)).Owner.Name; got != want {
+			t.Errorf("%T: got the owner %q, want %q", c.Kind, got, want)
+		}
 	}
 }

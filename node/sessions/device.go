@@ -37,6 +37,9 @@ func (s *DeviceService) BindDevice(
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
+	if len(device.PublicKey) > 0 { // apply would reject it, but only after any number of replays has entered the log
+		return session.IssuedSession{}, session.ErrUnauthenticated()
+	}
 	key, err := openRegistrationChallenge(challenge, device.Key, core.Time(s.core.NowMS()))
 	if err != nil {
 		return session.IssuedSession{}, err
@@ -84,7 +87,7 @@ func (s *DeviceService) RefreshDevice(
 	if !isRefreshChallenge(challenge, device.Secret, device.ID, device.Key, core.Time(s.core.NowMS())) {
 		return s.challengeResponse(device), nil // the previous response may have been lost
 	}
-	if err := s.keyRate.takeWithProof(&device.SessionRecord); err != nil {
+	if err := s.keyRate.takeForDevice(&device.SessionRecord); err != nil {
 		return contract.DeviceResponse{}, err
 	}
 	format := s.fsm.LoginPolicySettings(device.User, device.Policy).KeyFormat

@@ -32,3 +32,6 @@ func (s *RevocationService) RevokeMatching(
 
 // SetYield replaces the pass through the run queue. No request may be in progress.
 func (s *CheckService) SetYield(yield func()) { s.responses.turns.yield = yield }
+
+// RegistrationChallenge is what any holder of a key can compute.
+var RegistrationChallenge = registrationChallenge

@@ -46,16 +46,16 @@ func (l *keyRateLimiter) takeForSession(r *fsm.SessionRecord) error {
 	return l.takeFromShare(r, access.ShareOf(r))
 }
 
-// takeWithProof is takeForSession after a password or a device's signature. These have a bucket of their own, so that a
-// stolen key cannot keep its user from the reauthentication that a revocation needs.
-func (l *keyRateLimiter) takeWithProof(r *fsm.SessionRecord) error {
-	return l.takeFromShare(r, access.ShareOf(r)+"\x00with proof")
+// takeForDevice is takeForSession for a refresh. These have their own bucket, which needs a bound device.
+func (l *keyRateLimiter) takeForDevice(r *fsm.SessionRecord) error {
+	return l.takeFromShare(r, access.ShareOf(r)+"\x00devices")
 }
 
-// takeForRotation is take for a rotation. proof is nil unless it is a reauthentication.
+// takeForRotation is take for a rotation. proof is nil unless it is a reauthentication. These have their own bucket, so
+// that a stolen key cannot prevent the one that its revocation needs.
 func (l *keyRateLimiter) takeForRotation(t *access.Target, proof *fsmpb.Reauthentication) error {
 	if proof != nil && t.ServiceCaller() == nil {
-		return l.takeWithProof(t.Session())
+		return l.takeFromShare(t.Session(), access.ShareOf(t.Session())+"\x00reauthentications")
 	}
 	return l.take(t)
 }

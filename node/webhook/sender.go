@@ -171,7 +171,7 @@ func (s *Sender) streamEvents(ctx context.Context) error {
 	events, err := s.service.Subscribe(ctx, contract.Call{Operator: true},
 		session.SubscribeOptions{After: s.resumeEventID()})
 	if err != nil {
-		return err
+		return nil //nolint:nilerr // the next subscription may succeed
 	}
 	defer events.Close()
 	for {
