@@ -6,6 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,6 +19,7 @@ type RevocationService struct {
 	authorizer *access.Authorizer
 	keys       *access.Keys
 	owner      string
+	scans      *fairqueue.Semaphore // see listSelected
 }
 
 // Logout revokes the target session. Once it returns, no node accepts the key. It is idempotent: an unknown or expired

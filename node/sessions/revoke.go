@@ -35,7 +35,7 @@ func (s *RevocationService) RevokeSessions(
 	if f.User != "" && f == (session.Filter{User: f.User}) {
 		return s.revokeInOneEntry(ctx, &fsmpb.RevokeUserSessions{User: f.User, Caller: p.CallerOrOwner(contract.ScopeRevoke)})
 	}
-	return s.revokeSelected(ctx, p, s.core.ResponseMetaForRead(c, p.ReadPoint()), selection{filter: f})
+	return s.revokeSelected(ctx, p, s.core.ResponseMetaForRead(c, p.ReadPoint()), fsm.Selection{Filter: f})
 }
 
 // RevokeSession revokes a session by id. It is for the session's user and callers with contract.ScopeRevoke; for others
@@ -117,10 +117,10 @@ func (s *RevocationService) revokeByNumbers(
 	if err := p.RequireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
 		return session.RevokeResult{}, err
 	}
-	isNamed := func(r fsm.SessionRecord) bool { return named[r.Number] && p.Reaches(r) }
+	isNamed := func(_ session.ID, number uint64) bool { return named[number] }
 	return s.revokeSelected(ctx, p, s.core.ResponseMetaForWrite(p.ReadPoint().Index),
-		selection{filter: session.Filter{User: user}, match: isNamed},
-		selection{filter: session.Filter{User: user, Permanent: true}, match: isNamed})
+		fsm.Selection{Filter: session.Filter{User: user, Policy: p.OnlyPolicy()}, Match: isNamed},
+		fsm.Selection{Filter: session.Filter{User: user, Policy: p.OnlyPolicy(), Permanent: true}, Match: isNamed})
 }
 
 // revokeWithinPolicy is RevokeUserSessions for a confined key.
@@ -130,12 +130,11 @@ func (s *RevocationService) revokeWithinPolicy(
 	if err := p.RequireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
 		return session.RevokeResult{}, err
 	}
-	match := func(r fsm.SessionRecord) bool {
-		isCurrent := r.ID == p.Session().ID || r.ID == p.Session().Parent // the caller would end with its parent
-		return p.Reaches(r) && (!which.ExceptCurrent || !isCurrent)
+	selection := fsm.Selection{Filter: session.Filter{User: user, Policy: p.OnlyPolicy(), Permanent: which.Permanent}}
+	if which.ExceptCurrent { // the caller would also end with its parent
+		selection.Match = func(id session.ID, _ uint64) bool { return id != p.Session().ID && id != p.Session().Parent }
 	}
-	filter := session.Filter{User: user, Permanent: which.Permanent}
-	return s.revokeSelected(ctx, p, s.core.ResponseMetaForWrite(p.ReadPoint().Index), selection{filter, match})
+	return s.revokeSelected(ctx, p, s.core.ResponseMetaForWrite(p.ReadPoint().Index), selection)
 }
 
 // currentSessionID returns the session that "except=current" refers to: the caller's own, or the one that it presents.

@@ -2,7 +2,6 @@ package sessions
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"sync"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/access"
 	"github.com/hydrastore/hydrastore/node/internal/core"
-	"github.com/hydrastore/hydrastore/node/internal/scan"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -22,25 +20,17 @@ const (
 	// revokeRoundSize is the number of listed sessions from which an admin's revocation begins before the list is
 	// complete. A list of millions would take the whole request timeout, at each attempt.
 	revokeRoundSize = 10_000
-	// revokePageSize is the number of sessions collected per lock acquisition.
-	revokePageSize = session.MaxPageSize
 )
-
-// selection describes sessions to revoke.
-type selection struct {
-	filter session.Filter
-	match  func(fsm.SessionRecord) bool // a further condition; nil = none
-}
 
 // revokeSelected revokes the selected sessions that exist now, the caller's own last. meta is that of the result if
 // there are none. Only an admin's are revoked in rounds: for other callers, one privileged session must fail the whole
 // request.
 func (s *RevocationService) revokeSelected(
-	ctx context.Context, p *access.Principal, meta session.ResponseMeta, selections ...selection,
+	ctx context.Context, p *access.Principal, meta session.ResponseMeta, selections ...fsm.Selection,
 ) (session.RevokeResult, error) {
 	r := s.newBulkRevocation(p, meta)
 	var ids, own []session.ID
-	for id, err := range s.listSelected(ctx, selections) {
+	for id, err := range s.listSelected(ctx, p.Session(), selections) {
 		switch {
 		case err != nil:
 			return session.RevokeResult{}, errPartlyRevoked(err, r.done.Count)
@@ -67,35 +57,6 @@ func (s *RevocationService) revokeSelected(
 	}
 	r.done.Node = s.owner
 	return r.done, nil
-}
-
-// listSelected iterates over the IDs of the selected sessions that exist at its start. It yields an error if ctx ends.
-func (s *RevocationService) listSelected(ctx context.Context, selections []selection) iter.Seq2[session.ID, error] {
-	return func(yield func(session.ID, error) bool) {
-		last := s.fsm.LastSessionSeq()
-		for _, selected := range selections {
-			list := scan.For(s.fsm, selected.filter, false)
-			var after uint64
-			for done := false; !done; {
-				if ctx.Err() != nil {
-					yield(session.ID{}, errListingTimeout())
-					return
-				}
-				var page []fsm.SessionRecord
-				page, after, done = list(selected.filter, after, last, revokePageSize, scan.Budget)
-				for _, r := range page {
-					matches := selected.match == nil || selected.match(r)
-					if matches && !yield(r.ID, nil) {
-						return
-					}
-				}
-			}
-		}
-	}
-}
-
-func errListingTimeout() error {
-	return session.Errorf(session.CodeUnavailable, "listing the sessions exceeded the request timeout")
 }
 
 func isAdmin(p *access.Principal) bool {
@@ -193,5 +154,6 @@ func errPartlyRevoked(err error, revoked int) error {
 func (s *RevocationService) RevokeApplicationSessions(
 	ctx context.Context, p *access.Principal, application string,
 ) (session.RevokeResult, error) {
-	return s.revokeSelected(ctx, p, session.ResponseMeta{}, selection{filter: session.Filter{Application: application}})
+	all := fsm.Selection{Filter: session.Filter{Application: application}}
+	return s.revokeSelected(ctx, p, session.ResponseMeta{}, all)
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -48,7 +50,7 @@ func TestRevokeSessions_ProgressesIfListingTimesOut(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	listed := 0
-	_, err := s.RevokeMatching(ctx, func(fsm.SessionRecord) bool {
+	_, err := s.RevokeMatching(ctx, func(session.ID, uint64) bool {
 		listed++
 		if listed == stored/2 {
 			cancel()
@@ -62,6 +64,54 @@ func TestRevokeSessions_ProgressesIfListingTimesOut(t *testing.T) {
 	got, err := s.RevokeSessions(t.Context(), contract.Call{Operator: true}, session.Filter{})
 	if err != nil || got.Count != left || s.SessionCount() != 0 {
 		t.Errorf("the retry has revoked %d of %d sessions: %v", got.Count, left, err)
+	}
+}
+
+func TestRevokeSessions_OnlyLongScanNeedsSlot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		s.Populate(t, 2*fsm.MaxScan)
+		slots := fairqueue.NewSemaphore(1, "scans")
+		s.SetScanSlots(slots)
+		release, err := slots.Acquire(t.Context(), "another caller")
+		if err != nil {
+			t.Fatal(err)
+		}
+		revoke := func(user string, want session.Code) {
+			t.Helper()
+			matchesNone := session.Filter{User: user, IdleLongerThan: time.Hour}
+			if _, err := s.RevokeSessions(t.Context(), contract.Call{Operator: true}, matchesNone); session.CodeOf(err) != want {
+				t.Errorf("%+v: got %v, want %q", matchesNone, err, want)
+			}
+		}
+		revoke("user-1", "")
+		revoke("", session.CodeOverloaded)
+		release()
+		revoke("", "")
+	})
+}
+
+// The test does not run in parallel, because it counts the allocations of the process.
+func TestRevokeByNumber_CopiesNoOtherSession(t *testing.T) {
+	const stored = 3000
+	s, operator := nodetest.New(t, nodetest.Options{}), contract.Call{Operator: true}
+	shop, err := s.CreateApplication(t.Context(), operator,
+		session.Application{Name: "shop", Framework: "express", Realm: session.ClusterRealm})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range stored {
+		nodetest.SaveSession(t, s, shop.Key, strconv.Itoa(i), "ada")
+	}
+	allocations := testing.AllocsPerRun(3, func() {
+		unknown := session.UserSessionFilter{Numbers: []uint64{1 << 40}}
+		if _, err := s.RevokeUserSessions(t.Context(), operator, "ada", unknown); err != nil {
+			t.Error(err)
+		}
+	})
+	if allocations > stored/10 {
+		t.Errorf("a scan of %d sessions made %.0f allocations", stored, allocations)
 	}
 }
 

@@ -102,6 +102,7 @@ func New(c Config) *Sessions {
 		},
 		RevocationService: &RevocationService{
 			core: c.Core, fsm: c.FSM, authorizer: c.Authorizer, keys: c.Keys, owner: c.Owner,
+			scans: fairqueue.NewProcessorSemaphore("long revocations"),
 		},
 		RevalidationService: &RevalidationService{
 			core: c.Core, fsm: c.FSM, lease: c.Core.NewTaskLease("revalidation", c.Cluster),

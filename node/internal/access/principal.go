@@ -91,6 +91,14 @@ func (p *Principal) Reaches(r fsm.SessionRecord) bool {
 	return !p.record.Confined || r.Policy == p.record.Policy
 }
 
+// OnlyPolicy is Reaches as a session.Filter.Policy: the policy of a confined caller, and otherwise "".
+func (p *Principal) OnlyPolicy() string {
+	if p.record.Confined {
+		return p.record.Policy
+	}
+	return ""
+}
+
 // isService reports whether the caller has role service. Role admin does not imply it.
 func (p *Principal) isService() bool { return slices.Contains(p.record.Roles, session.RoleService) }
 
