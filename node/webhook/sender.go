@@ -170,14 +170,17 @@ func (s *Sender) renewLease(ctx context.Context, acquiredAt time.Time) {
 func (s *Sender) streamEvents(ctx context.Context) error {
 	events, err := s.service.Subscribe(ctx, contract.Call{Operator: true},
 		session.SubscribeOptions{After: s.resumeEventID()})
+	if session.CodeOf(err) == session.CodeOverloaded { // this server has too many subscribers
+		return err
+	}
 	if err != nil {
-		return nil //nolint:nilerr // the next subscription may succeed
+		return nil // the next subscription may succeed
 	}
 	defer events.Close()
 	for {
 		batch, err := events.Next(ctx)
 		if err != nil {
-			return nil //nolint:nilerr // the next subscription continues
+			return nil // the next subscription continues
 		}
 		for i := range batch.Events {
 			e := &batch.Events[i]
