@@ -48,7 +48,7 @@ type DeviceResponse struct {
 type DeviceBinder interface {
 	// BindDevice binds a session to a device and issues its next key. The proof must sign the challenge from
 	// IssuedSession.Registration, which identifies the session. Errors: CodeUnauthenticated, CodeConflict
-	// (the session is bound already or permanent, or its policy binds none).
+	// (the session is permanent, or its policy binds none).
 	BindDevice(ctx context.Context, c Call, p DeviceProof) (session.IssuedSession, error)
 	// RefreshDevice issues the next key of a bound session, or a challenge if the proof signs no valid one. The current
 	// key stays valid until it expires. CodeUnauthenticated: the session has ended or is not bound, or the proof is from

@@ -22,9 +22,12 @@ const (
 	groupExpensive   = "expensive"    // see WithExtraWork
 )
 
-// providerLogouts is the Flow.ServicePolicy of back-channel logouts; no policy has that name. Their users thus take
-// turns, and cannot fill that flow with their own requests.
-const providerLogouts = "(identity providers)"
+// These values of Flow.ServicePolicy are the name of no policy. They give revocations a flow for each user that the
+// requests with the user's valid keys cannot fill.
+const (
+	providerLogouts = "(identity providers)"
+	supersededKeys  = "(superseded keys)"
+)
 
 // Flow names the share of the log that a command uses. Groups have equal shares, and so do the owners within a group.
 type Flow struct {
@@ -109,7 +112,14 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	owner := fsm.KeyOwner{Name: caller.GetVerified().GetUser()} // a password can take the place of a key
 	var policy string
 	if len(key) == len(session.KeyHash{}) {
-		owner, policy = ownerOfKey(c, m.DescribeKey(session.KeyHash(key)))
+		switch k := m.DescribeKey(session.KeyHash(key)); {
+		case revokesByReuse(c, k):
+			return Flow{Group: groupRevocations, Owner: k.Owner, ServicePolicy: supersededKeys}
+		case k.IsSuperseded && c.GetRotateByDevice() == nil: // it may have no effect, and can then be replayed
+			owner = fsm.KeyOwner{}
+		default:
+			owner, policy = k.Owner, k.ServicePolicy
+		}
 	}
 	switch {
 	case c.GetRevokeIdentity() != nil && caller.GetSystem():
@@ -136,13 +146,10 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	return Flow{Group: groupRequests, Owner: owner, ServicePolicy: policy}
 }
 
-// ownerOfKey returns whose share a command with a key uses. A superseded key revokes its session, and no flood of
-// unknown keys must prevent that. That of a device-bound session has no effect without the device, and can be replayed.
-func ownerOfKey(c *fsmpb.Command, k fsm.KeyDescription) (_ fsm.KeyOwner, servicePolicy string) {
-	if k.IsSuperseded && k.IsDeviceBound && c.GetRotateByDevice() == nil {
-		return fsm.KeyOwner{}, ""
-	}
-	return k.Owner, k.ServicePolicy
+// revokesByReuse reports whether a command is a logout or a touch that ends its session, because its key is superseded.
+func revokesByReuse(c *fsmpb.Command, k fsm.KeyDescription) bool {
+	isLogoutOrTouch := c.GetRevokeSession() != nil || c.GetTouchSession() != nil
+	return isLogoutOrTouch && k.IsSuperseded && !k.IsDeviceBound
 }
 
 // keyOf returns the hash of the key that a client presented for a command, or nil, and the command's caller, or nil.

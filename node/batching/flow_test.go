@@ -147,7 +147,7 @@ func TestFlowOf_SupersededKeyHasOwnerUnlessItCanBeReplayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	ann := must(s.Login(t.Context(), operator, session.Login{User: "ann", Trusted: true}))
-	must(s.Rotate(t.Context(), contract.Call{Key: ann.Key}))
+	current := must(s.Rotate(t.Context(), contract.Call{Key: ann.Key})).Key.Hash()
 	bob := must(s.Login(t.Context(), operator, session.Login{User: "bob", Trusted: true}))
 	registration := contract.DeviceProof{Token: testutil.NewDevice().Register(bob.Registration)}
 	bob = must(s.BindDevice(t.Context(), contract.Call{}, registration))
@@ -155,6 +155,13 @@ func TestFlowOf_SupersededKeyHasOwnerUnlessItCanBeReplayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	rotated, expired := ann.Key.Hash(), bob.Key.Hash()
+	touchWith := func(key session.KeyHash) batching.Flow {
+		touch := &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{KeyHash: key[:]}}
+		return batching.FlowOf(&fsmpb.Command{Kind: touch}, copyState(t, s))
+	}
+	if report := touchWith(rotated); report.Owner.Name != "ann" || report == touchWith(current) {
+		t.Errorf("the report of a reuse has the flow %+v, want one of ann that the current key cannot fill", report)
+	}
 	for want, c := range map[string]*fsmpb.Command{
 		"ann": {Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{KeyHash: rotated[:]}}},
 		"":    {Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{KeyHash: expired[:]}}},
