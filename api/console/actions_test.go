@@ -142,7 +142,7 @@ func TestUsers_SetPassword(t *testing.T) {
 	input.Set("current_password", "wrong")
 	b.submit("/user?name=root", "Set password", input).want(t, http.StatusForbidden, "Current password: ")
 	input.Set("current_password", password)
-	b.submit("/user?name=root", "Set password", input).want(t, http.StatusOK, "this console")
+	b.submit("/user?name=root", "Set password", input).want(t, http.StatusSeeOther) // to the login page
 	h.wantLogin("root", next, "")
 }
 

@@ -148,7 +148,7 @@ func passwordForm(_ context.Context, req *adminRequest) (formView, error) {
 	name, err := username.Fold(req.form.Get("name"))
 	view := formView{
 		Title: "Set the password of " + name, Button: "Set password", Cancel: detailURL("user", name),
-		Effects: []string{"The user's sessions are revoked, except permanent ones and your console session."},
+		Effects: []string{"The user's sessions are revoked, except permanent ones."},
 		Fields: []formField{
 			hiddenField("name", name),
 			{Name: "password", Label: "New password", Type: "password", Autocomplete: "new-password", Required: true},
@@ -156,6 +156,7 @@ func passwordForm(_ context.Context, req *adminRequest) (formView, error) {
 		},
 	}
 	if name == req.admin.User {
+		view.Effects = append(view.Effects, "That includes this session. Log in again with the new password.")
 		view.Fields = slices.Insert(view.Fields, 1, formField{
 			Name: "current_password", Label: "Current password", Type: "password", Autocomplete: "current-password",
 			Required: true,

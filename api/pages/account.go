@@ -57,14 +57,12 @@ func isFromProvider(current session.CheckResult) bool {
 
 // showPasswordPage handles GET password.
 func (p *pageHandler) showPasswordPage(
-	_ context.Context, _ contract.Call, current session.CheckResult, query url.Values,
+	_ context.Context, _ contract.Call, current session.CheckResult, _ url.Values,
 ) (protocol.Response, error) {
-	v := p.passwordView(current)
-	v.Changed = query.Has("changed")
-	return p.templates.render(http.StatusOK, v), nil
+	return p.templates.render(http.StatusOK, p.passwordView(current)), nil
 }
 
-// changePassword handles POST password. The service revokes the user's other sessions.
+// changePassword handles POST password. The service revokes the user's sessions, including the current one.
 func (p *pageHandler) changePassword(
 	ctx context.Context, c contract.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
@@ -73,12 +71,15 @@ func (p *pageHandler) changePassword(
 	if form.Get("repeated") == *change.Password {
 		_, err = p.service.UpdateUser(ctx, c, current.User, change)
 	}
-	if err == nil {
-		return redirect(pagePassword, p.paths.Password+"?changed"), nil
-	}
 	v := p.passwordView(current)
-	v.Problem = passwordChangeProblem(err)
-	return protocol.Response{}, &pageError{view: v, err: err}
+	if err != nil {
+		v.Problem = passwordChangeProblem(err)
+		return protocol.Response{}, &pageError{view: v, err: err}
+	}
+	v.Changed = true
+	resp := p.templates.render(http.StatusOK, v)
+	resp.Cookie = &session.IssuedSession{}
+	return resp, nil
 }
 
 func errPasswordsDiffer() error {

@@ -31,13 +31,27 @@ func TestPasswordPage_RequiresCurrentPassword(t *testing.T) {
 	if !h.service.HasSession(other.key()) {
 		t.Fatal("a rejected change logged out another device")
 	}
-	change(password, next, next).wantRedirect(t, passwordPage+"?changed")
-	b.get(passwordPage+"?changed").want(t, http.StatusOK, "Your password was changed")
+	change(password, next, next).want(t, http.StatusOK, "Your password was changed")
 	if h.service.HasSession(other.key()) {
 		t.Error("another device is still logged in")
 	}
 	other.post(loginPage, login("ada", password)).want(t, http.StatusUnauthorized)
 	other.post(loginPage, login("ada", next)).wantRedirect(t, "/")
+}
+
+func TestPasswordPage_EndsCopiesOfCurrentKey(t *testing.T) {
+	t.Parallel()
+	const next = "a new and long password"
+	h := newFixture(t, "")
+	b, thief := h.browser(), h.browser()
+	b.logIn("ada")
+	thief.cookie = b.cookie
+	thief.get(devicesPage).want(t, http.StatusOK)
+	b.post(passwordPage, url.Values{"current": {password}, "password": {next}, "repeated": {next}})
+	thief.get(devicesPage).wantRedirect(t, loginPage+"?return_to="+url.QueryEscape(devicesPage))
+	if b.cookie != "" {
+		t.Error("the browser keeps a revoked cookie")
+	}
 }
 
 func TestRememberMe_KeepsCookieAndSession(t *testing.T) {

@@ -56,8 +56,9 @@ func (s *UserService) CreateUser(ctx context.Context, c contract.Call, u session
 
 // UpdateUser merges ch into a user; nil fields are left unchanged. It requires role admin, except that users may change
 // their own password. Changing one's own password always requires CurrentPassword (CodeForbidden if it is wrong). A new
-// password revokes the user's sessions except the caller's and resets the user's throttle. Other errors: CodeNotFound,
-// CodeExists (the new name is taken), CodeVersionMismatch (ch.IfMatch), CodeInvalid.
+// password revokes the user's sessions. It spares the caller's, unless that belongs to a site or the console. One that
+// another user sets also resets the user's throttle. Other errors: CodeNotFound, CodeExists (the new name is taken),
+// CodeVersionMismatch (ch.IfMatch), CodeInvalid.
 func (s *UserService) UpdateUser(
 	ctx context.Context, c contract.Call, name string, ch session.UserChange,
 ) (session.UserResult, error) {
@@ -140,10 +141,11 @@ func (s *UserService) putUser(
 			return session.UserResult{}, contract.AsError("hash password", err)
 		}
 		put.PasswordHash = &hash
-		if p.Session().User == folded {
-			put.ExceptId = slices.Clone(p.Session().ID[:])
-		} else { // users must not reset their own login throttle, which also counts wrong second factors
+		switch {
+		case p.Session().User != folded: // users must not reset their own throttle, which also counts wrong second factors
 			put.ResetAttempts = new(uint32(s.throttle.HashUser(folded)))
+		case !p.Session().Audience.IsBrowser(): // a stolen cookie must not outlive the password
+			put.ExceptId = slices.Clone(p.Session().ID[:])
 		}
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: put}})
