@@ -1,10 +1,12 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/url"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -77,6 +80,8 @@ type DirectoryConfig struct {
 	// MaxConnections limits open connections, and thus concurrent logins; others wait. As many are kept idle. Default 8.
 	MaxConnections int
 
+	// Logger receives warnings; default slog.Default().
+	Logger *slog.Logger
 	// Dial connects; default (&net.Dialer{}).DialContext.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -91,6 +96,8 @@ type Directory struct {
 	names  directoryNameMapper
 	rules  groupPermissionRules
 	pool   *connPool
+
+	warnings loglimit.Limiter
 }
 
 var _ Authenticator = (*Directory)(nil)
@@ -126,6 +133,7 @@ func NewDirectory(c DirectoryConfig) (*Directory, error) {
 	if err != nil {
 		return nil, session.Invalid("max_connections", "%v", err)
 	}
+	c.Logger = cmp.Or(c.Logger, slog.Default())
 	return &Directory{config: c, names: names, rules: rules, pool: pool}, nil
 }
 
@@ -214,8 +222,21 @@ func (d *Directory) lookUp(ctx context.Context, user string, read entryReader) (
 		return GrantedPermissions{}, err
 	}
 	granted.ValidFor, granted.RecheckIn = d.config.ConfirmationLifetime, d.RecheckInterval()
-	granted.Info, err = contract.ExternalUserInfo(found.email, d.rules.siteGroupNames(found.groups))
+	granted.Info, err = d.userInfo(user, found)
 	return granted, err
+}
+
+// userInfo returns the values that sites see. If AllGroups selects too many groups, it keeps those that the settings
+// name. Otherwise any user who may create groups could lock out another. Errors: session.CodeTooLarge.
+func (d *Directory) userInfo(user string, found directoryEntry) (session.UserInfo, error) {
+	info, err := contract.ExternalUserInfo(found.email, d.rules.siteGroupNames(found.groups))
+	if err == nil || !slices.Contains(d.config.SiteGroups, AllGroups) {
+		return info, err
+	}
+	d.warnings.Log(d.config.Logger, slog.LevelWarn, "site groups", "a user has too many groups, so sites see only those "+
+		"that the directory's settings name; add the groups that they need to site_groups",
+		slog.String("directory", d.Name()), slog.String("user", user))
+	return contract.ExternalUserInfo(found.email, d.rules.siteGroupNames(d.rules.listedGroups(found.groups)))
 }
 
 func (d *Directory) readFromPool(ctx context.Context, who directoryUser, read entryReader) (directoryEntry, error) {

@@ -156,6 +156,23 @@ func (r groupPermissionRules) siteGroupNames(groups []directoryGroup) (names []s
 	return names
 }
 
+// listedGroups returns the groups that any rule names.
+func (r groupPermissionRules) listedGroups(groups []directoryGroup) (listed []directoryGroup) {
+	names := slices.Concat(r.allowed, r.sites)
+	for _, rule := range r.policies {
+		names = append(names, rule.group)
+	}
+	for _, rule := range r.roles {
+		names = append(names, rule.group)
+	}
+	for _, g := range groups {
+		if slices.ContainsFunc(names, func(n groupName) bool { return n.matches(g) }) {
+			listed = append(listed, g)
+		}
+	}
+	return listed
+}
+
 // grantFor returns the grant for a member of groups, or ErrNotAllowed.
 func (r groupPermissionRules) grantFor(groups []directoryGroup) (GrantedPermissions, error) {
 	in := func(n groupName) bool { return n.matchesAny(groups) }

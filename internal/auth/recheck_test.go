@@ -3,6 +3,7 @@ package auth_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -103,6 +104,54 @@ func recheckedDomain(t *testing.T, search func(request string) [][]byte) auth.Di
 	return c
 }
 
+// domainWithGroups returns a directory in which ada is in n groups, named prefix0 to prefix99. The first may log in.
+func domainWithGroups(t *testing.T, prefix string, n int, searchResult uint16) auth.DirectoryConfig {
+	t.Helper()
+	c := recheckedDomain(t, func(request string) [][]byte {
+		if strings.Contains(request, "sAMAccountName") {
+			user := entry("cn=Ada,"+slapdtest.BaseDN, map[string]string{"sAMAccountName": "ada"})
+			return [][]byte{user, ldapResult(searchDone, 0)}
+		}
+		var groups [][]byte
+		for i := range n {
+			groups = append(groups, entry(fmt.Sprintf("cn=%s%d,ou=%d,%s", prefix, i%100, i, slapdtest.BaseDN), nil))
+		}
+		return append(groups, ldapResult(searchDone, searchResult))
+	})
+	c.NestedGroups, c.AllowedGroups = true, []string{prefix + "0"}
+	c.SiteGroups = []string{auth.AllGroups}
+	return c
+}
+
+func TestDirectory_UnlistedGroupsLockOutNoUser(t *testing.T) {
+	t.Parallel()
+	prefix := strings.Repeat("g", 30)
+	c := domainWithGroups(t, prefix, 100, ldap.LDAPResultSuccess)
+	c.SiteGroups = append(c.SiteGroups, prefix+"1")
+	c.GroupRoles = []auth.GroupRole{{Group: prefix + "2", Role: session.RoleAdmin}}
+	var log strings.Builder
+	c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	got, err := newDirectory(t, c).Recheck(t.Context(), `corp\ada`)
+	if want := []string{prefix + "0", prefix + "1", prefix + "2"}; err != nil || !slices.Equal(got.Info.Groups, want) {
+		t.Errorf("got the groups %q, %v; want %q", got.Info.Groups, err, want)
+	}
+	if !strings.Contains(log.String(), "ada") {
+		t.Errorf("got the log %q, want a warning that names the user", log.String())
+	}
+}
+
+func TestDirectory_DropsNoListedGroup(t *testing.T) {
+	t.Parallel()
+	prefix := strings.Repeat("g", 30)
+	c := domainWithGroups(t, prefix, 100, ldap.LDAPResultSuccess)
+	for i := range 100 {
+		c.SiteGroups = append(c.SiteGroups, fmt.Sprint(prefix, i))
+	}
+	if _, err := newDirectory(t, c).Recheck(t.Context(), `corp\ada`); recheckOutcome(err) != "unknown" {
+		t.Errorf("got %v, want an unknown outcome", err)
+	}
+}
+
 func TestDirectory_RecheckRefusesUsersAboveLimits(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -110,26 +159,13 @@ func TestDirectory_RecheckRefusesUsersAboveLimits(t *testing.T) {
 		result            uint16
 		want              string
 	}{
-		"at the limit":         {1000, 10, ldap.LDAPResultSuccess, "confirmed"},
-		"too many groups":      {1000, 10, ldap.LDAPResultSizeLimitExceeded, "not allowed"},
-		"too many bytes":       {10, 60_000, ldap.LDAPResultSuccess, "not allowed"},
-		"too many site groups": {100, 30, ldap.LDAPResultSuccess, "unknown"},
-		"limit of the server":  {2, 10, ldap.LDAPResultSizeLimitExceeded, "unknown"},
+		"at the limit":        {1000, 10, ldap.LDAPResultSuccess, "confirmed"},
+		"too many groups":     {1000, 10, ldap.LDAPResultSizeLimitExceeded, "not allowed"},
+		"too many bytes":      {10, 60_000, ldap.LDAPResultSuccess, "not allowed"},
+		"limit of the server": {2, 10, ldap.LDAPResultSizeLimitExceeded, "unknown"},
 	} {
 		groupName := strings.Repeat("g", tc.nameBytes)
-		c := recheckedDomain(t, func(request string) [][]byte {
-			if strings.Contains(request, "sAMAccountName") {
-				user := entry("cn=Ada,"+slapdtest.BaseDN, map[string]string{"sAMAccountName": "ada"})
-				return [][]byte{user, ldapResult(searchDone, 0)}
-			}
-			var groups [][]byte
-			for i := range tc.groups {
-				groups = append(groups, entry(fmt.Sprintf("cn=%s%d,ou=%d,%s", groupName, i%100, i, slapdtest.BaseDN), nil))
-			}
-			return append(groups, ldapResult(searchDone, tc.result))
-		})
-		c.NestedGroups, c.AllowedGroups = true, []string{groupName + "0"}
-		c.SiteGroups = []string{"*"}
+		c := domainWithGroups(t, groupName, tc.groups, tc.result)
 		if _, err := newDirectory(t, c).Recheck(t.Context(), `corp\ada`); recheckOutcome(err) != tc.want {
 			t.Errorf("%s: got %v, want %s", name, err, tc.want)
 		}

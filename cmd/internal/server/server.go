@@ -201,7 +201,7 @@ func (s *Server) nodeConfig(o Options, registry *prometheus.Registry) (node.Conf
 	c.Fatal = s.reportFatal
 	s.memory.applyNodeLimits(&c)
 	var err error
-	c.Authenticators, err = ldapAuthenticators(o.Config)
+	c.Authenticators, err = ldapAuthenticators(o.Config, o.Logger)
 	return c, err
 }
 

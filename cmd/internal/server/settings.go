@@ -13,8 +13,9 @@ import (
 )
 
 // ldapAuthenticators creates the authenticators for the configured LDAP directories.
-func ldapAuthenticators(c config.Config) (all []auth.Authenticator, err error) {
+func ldapAuthenticators(c config.Config, logger *slog.Logger) (all []auth.Authenticator, err error) {
 	for _, d := range c.Directories {
+		d.Logger = logger
 		directory, err := auth.NewDirectory(d)
 		if err != nil {
 			return nil, fmt.Errorf("prepare the directory %s: %w", d.Kind, err)
