@@ -22,8 +22,8 @@ const (
 	groupExpensive   = "expensive"    // see WithExtraWork
 )
 
-// These values of Flow.ServicePolicy are the name of no policy. They give revocations a flow for each user that the
-// requests with the user's valid keys cannot fill.
+// The subgroups besides those of policies. They give revocations a flow for each user that the requests
+// with the user's valid keys cannot fill.
 const (
 	providerLogouts = "(identity providers)"
 	supersededKeys  = "(superseded keys)"
@@ -33,24 +33,24 @@ const (
 type Flow struct {
 	Group string
 	Owner fsm.KeyOwner // zero if the command has no known key, like the first step of a login
-	// ServicePolicy is the policy of the key's session if a service has created it. A service can log in any number of
-	// users, so those of one policy count as one owner, within whose share they take turns.
-	ServicePolicy string
+	// Subgroup makes several owners count as one, within whose share they take turns; "" = none. A service can log in any
+	// number of users, so the sessions that services have created are in the subgroup with their policy's name.
+	Subgroup string
 }
 
 func (f Flow) path() []string {
-	if f.ServicePolicy != "" {
-		return []string{f.Group, "\x00" + f.ServicePolicy, f.Owner.Name} // no name begins with a control character
+	if f.Subgroup != "" {
+		return []string{f.Group, "\x00" + f.Subgroup, f.Owner.Name} // no name begins with a control character
 	}
 	return []string{f.Group, f.Owner.Name, ""}
 }
 
-// Share returns f, or the flow of all users of its ServicePolicy if it has one.
+// Share returns f, or the flow of all users of its Subgroup if it has one.
 func (f Flow) Share() Flow {
-	if f.ServicePolicy == "" {
+	if f.Subgroup == "" {
 		return f
 	}
-	return Flow{Group: f.Group + " under policy " + f.ServicePolicy}
+	return Flow{Group: f.Group + " under policy " + f.Subgroup}
 }
 
 // ClusterFlow returns the flow of the writes of the nodes and of operators.
@@ -67,7 +67,7 @@ func ApplicationFlow(name string) Flow {
 // TouchFlow returns the flow that is charged for the space of a caller's pending touches. Its writes have another
 // flow, so that its checks still work when the writes have used their share.
 func TouchFlow(owner fsm.KeyOwner, servicePolicy string) Flow {
-	return Flow{Group: groupTouches, Owner: owner, ServicePolicy: servicePolicy}
+	return Flow{Group: groupTouches, Owner: owner, Subgroup: servicePolicy}
 }
 
 // TimestampFlow returns the flow in which a node writes an application's pending saves of timestamps. They are already
@@ -114,7 +114,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	if len(key) == len(session.KeyHash{}) {
 		switch k := m.DescribeKey(session.KeyHash(key)); {
 		case revokesByReuse(c, k):
-			return Flow{Group: groupRevocations, Owner: k.Owner, ServicePolicy: supersededKeys}
+			return Flow{Group: groupRevocations, Owner: k.Owner, Subgroup: supersededKeys}
 		case k.IsSuperseded && c.GetRotateByDevice() == nil: // it may have no effect, and can then be replayed
 			owner = fsm.KeyOwner{}
 		default:
@@ -123,13 +123,13 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	}
 	switch {
 	case c.GetRevokeIdentity() != nil && caller.GetSystem():
-		return Flow{Group: groupRevocations, Owner: m.IdentityOwner(c.GetRevokeIdentity()), ServicePolicy: providerLogouts}
+		return Flow{Group: groupRevocations, Owner: m.IdentityOwner(c.GetRevokeIdentity()), Subgroup: providerLogouts}
 	case isRevocation(c) && owner.IsApplication:
 		return applicationRevocationFlow(owner)
 	case isRevocation(c) && key != nil && owner == fsm.KeyOwner{}:
 		return Flow{Group: groupUnknownKeys}
 	case isRevocation(c):
-		return Flow{Group: groupRevocations, Owner: owner, ServicePolicy: policy}
+		return Flow{Group: groupRevocations, Owner: owner, Subgroup: policy}
 	case len(c.GetTransact().GetIncidents()) > 0:
 		return Flow{Group: groupBackground, Owner: owner}
 	case caller.GetSystem() && c.GetTransact() != nil:
@@ -141,9 +141,9 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	case key == nil && c.GetCreateSession() != nil:
 		return Flow{Group: groupLogins, Owner: fsm.KeyOwner{Name: c.GetCreateSession().GetUser()}}
 	case isLoginStep(c):
-		return Flow{Group: groupLogins, Owner: owner, ServicePolicy: policy}
+		return Flow{Group: groupLogins, Owner: owner, Subgroup: policy}
 	}
-	return Flow{Group: groupRequests, Owner: owner, ServicePolicy: policy}
+	return Flow{Group: groupRequests, Owner: owner, Subgroup: policy}
 }
 
 // revokesByReuse reports whether a command is a logout or a touch that ends its session, because its key is superseded.

@@ -33,7 +33,7 @@ func write(flow string, bytes int) *fsmpb.Command {
 func flowOfWrite(c *fsmpb.Command) batching.Flow {
 	group, owner, _ := strings.Cut(string(c.GetChunk().GetOwner()), "/")
 	name, policy, _ := strings.Cut(owner, "@")
-	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: name}, ServicePolicy: policy}
+	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: name}, Subgroup: policy}
 }
 
 // A timed-out caller returns promptly.

@@ -40,9 +40,9 @@ func (s *EntryShares) Take(f Flow, bytes, limit int64) bool {
 	return true
 }
 
-// chargedFlows returns f, preceded by the flow of all users of its ServicePolicy if it has one.
+// chargedFlows returns f, preceded by the flow of all users of its Subgroup if it has one.
 func chargedFlows(f Flow) []Flow {
-	if f.ServicePolicy == "" {
+	if f.Subgroup == "" {
 		return []Flow{f}
 	}
 	return []Flow{f.Share(), f}

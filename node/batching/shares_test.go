@@ -33,7 +33,7 @@ func TestEntryShares_UsersOfOnePolicyDivideOneShare(t *testing.T) {
 	const limit = 100
 	var shares batching.EntryShares
 	flowOf := func(policy, user string) batching.Flow {
-		return batching.Flow{Group: "requests", Owner: fsm.KeyOwner{Name: user}, ServicePolicy: policy}
+		return batching.Flow{Group: "requests", Owner: fsm.KeyOwner{Name: user}, Subgroup: policy}
 	}
 	wantHalf := func(policy, user string, want bool) {
 		t.Helper()
