@@ -30,6 +30,8 @@ func (n *Node) collectWebhookMetrics(out metric.SampleWriter) {
 	const requests = "Events sent to the webhook's receiver by this node: delivered, failed (and sent again)."
 	out.Counter("webhook_requests_total", requests, float64(m.Delivered), "outcome", "delivered")
 	out.Counter("webhook_requests_total", requests, float64(m.Failed), "outcome", "failed")
+	out.Counter("webhook_replaced_events_total",
+		"Events that the webhook's receiver kept rejecting, and for which this node sent a reset.", float64(m.Replaced))
 	out.Gauge("webhook_failing_seconds",
 		"How long the webhook's receiver has been failing to accept the next event; 0 when it is healthy.",
 		m.Failing.Seconds())

@@ -55,6 +55,7 @@ func (s *Sender) replaceWithReset(ctx context.Context, e *session.Event) error {
 	if !isRejection(err) {
 		return err
 	}
+	s.replaced.Add(1)
 	s.config.Logger.Warn("the webhook receiver keeps rejecting an event, and has got a reset in its place",
 		slog.String("event", id), slog.String("user", e.User), slog.String("error", errorWithoutURL(err)))
 	return nil

@@ -35,6 +35,7 @@ type simulatedNode struct {
 	cluster     *simulation
 	status      func(subject string) int
 	isRestarted bool // it has none of the earlier events
+	isFull      bool // it accepts no further subscriber
 }
 
 func newSimulation(t *testing.T) *simulation {
@@ -96,6 +97,9 @@ func (n *simulatedNode) AcquireLease(_ context.Context, _ string, d time.Duratio
 func (n *simulatedNode) Subscribe(
 	ctx context.Context, c contract.Call, o session.SubscribeOptions,
 ) (session.EventStream, error) {
+	if n.isFull {
+		return nil, session.Errorf(session.CodeOverloaded, "too many subscribers")
+	}
 	if !n.isRestarted {
 		return n.Server.Subscribe(ctx, c, o)
 	}
@@ -151,6 +155,17 @@ func TestSender_YieldsToNodeThatReachesReceiver(t *testing.T) {
 	})
 }
 
+func TestSender_YieldsAtSubscriberLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulation(t)
+		s.start(&simulatedNode{isFull: true})
+		s.startNode(func(string) int { return http.StatusOK })
+		s.logIn("ann")
+		s.wantAfter(time.Minute, "ann")
+	})
+}
+
 func TestSender_ReportsWholeOutageWhileNodesAlternate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -181,7 +196,7 @@ func TestSender_ReplacesOnlyEventThatIsRejectedAlone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, began := newSimulation(t), time.Now()
-				s.startNode(func(subject string) int {
+				sender := s.startNode(func(subject string) int {
 					if time.Since(began) <= outage && slices.Contains(c.failing, subject) {
 						return c.status
 					}
@@ -190,6 +205,9 @@ func TestSender_ReplacesOnlyEventThatIsRejectedAlone(t *testing.T) {
 				s.logIn("ann", "bob")
 				s.wantAfter(outage, c.during...)
 				s.wantAfter(time.Minute, c.after...)
+				if got := sender.Metrics().Replaced; (got > 0) != slices.Contains(c.after, "reset") {
+					t.Errorf("got %d replaced events after the deliveries %q", got, c.after)
+				}
 			})
 		})
 	}

@@ -42,6 +42,7 @@ type Sender struct {
 	http    *http.Client
 
 	delivered, failed atomic.Uint64
+	replaced          atomic.Uint64
 	failing           atomic.Int64              // Unix seconds of the first consecutive failure; 0 = healthy
 	sending           atomic.Pointer[time.Time] // the time of the event that is being delivered, or nil
 
@@ -239,13 +240,14 @@ func (s *Sender) shouldSend(e *session.Event) bool {
 // Metrics are a Sender's counters.
 type Metrics struct {
 	Delivered, Failed uint64
+	Replaced          uint64        // events that the receiver kept rejecting, and for which it got a reset
 	Failing           time.Duration // how long the receiver has been failing; 0 = healthy
 	Lag               time.Duration // the age of the event that is being delivered; 0 = none
 }
 
 // Metrics returns the current values.
 func (s *Sender) Metrics() Metrics {
-	m := Metrics{Delivered: s.delivered.Load(), Failed: s.failed.Load()}
+	m := Metrics{Delivered: s.delivered.Load(), Failed: s.failed.Load(), Replaced: s.replaced.Load()}
 	if since := s.failing.Load(); since != 0 {
 		m.Failing = time.Since(time.Unix(since, 0))
 	}
