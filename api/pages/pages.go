@@ -223,7 +223,9 @@ func (p *pageHandler) currentSession(ctx context.Context, r *protocol.Request) (
 	if r.Cookie.IsZero() {
 		return session.CheckResult{}, false, nil
 	}
-	checked, err := p.service.Peek(ctx, callWithCookieSessionKey(r))
+	c := callWithCookieSessionKey(r)
+	c.NoAttributes = true
+	checked, err := p.service.Peek(ctx, c)
 	anonymous := err == nil && checked.Anonymous
 	if session.CodeOf(err) == session.CodeUnauthenticated || anonymous {
 		return session.CheckResult{}, false, nil

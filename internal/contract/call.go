@@ -32,6 +32,9 @@ type Call struct {
 	MaxAuthAge time.Duration
 	// SecondFactor makes a Check fail unless that authentication included a second factor.
 	SecondFactor bool
+	// NoAttributes makes a Peek omit all attributes. It then waits behind no request for large ones, which a copy of the
+	// key can send.
+	NoAttributes bool
 	// Subnets is the record by which the server of this call shares its processors; nil = none.
 	Subnets *fairqueue.AuthenticatedSubnets
 }

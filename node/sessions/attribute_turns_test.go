@@ -37,6 +37,24 @@ func TestCheck_TakesTurnsBySizeOfAttributes(t *testing.T) {
 	}
 }
 
+func TestPeek_TakesNoTurnWithoutAttributes(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	shop := contract.Call{Key: s.AddUser(t, "shop", "a password of the shop", session.RoleService)}
+	s.AddUser(t, "ada", "a password of a user")
+	large := session.Attributes{"a": json.RawMessage(strconv.Quote(strings.Repeat("x", 4000)))}
+	issued, err := s.Login(t.Context(), shop,
+		session.Login{User: "ada", Password: "a password of a user", Attributes: large})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.SetYield(func() { t.Error("the lookup has taken a turn") })
+	got, err := s.Peek(t.Context(), contract.Call{Key: issued.Key, NoAttributes: true})
+	if err != nil || got.User != "ada" || len(got.Attributes) != 0 {
+		t.Errorf("got the user %q, %d attributes and %v; want ada without attributes", got.User, len(got.Attributes), err)
+	}
+}
+
 func TestCheck_TakesTurnsForSealedAttributes(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{Passphrase: "a passphrase for sealing"})

@@ -49,6 +49,11 @@ func (s *CheckService) check(ctx context.Context, c contract.Call, touch bool) (
 			return session.CheckResult{}, err
 		}
 	}
+	if !touch && c.NoAttributes {
+		r := *t.Session()
+		r.Attributes, r.AttributesLocal = nil, false
+		return s.responses.checkResult(r, s.core.ResponseMetaForRead(c, t.Caller().ReadPoint())), nil
+	}
 	if err := s.responses.turns.beforeRead(ctx, t); err != nil {
 		return session.CheckResult{}, err
 	}

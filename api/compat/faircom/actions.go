@@ -129,6 +129,7 @@ func deleteSession(c *actionCall) (any, error) {
 		return nil, errTokenRequired()
 	}
 	c.ctx = contract.WithoutRequestSlot(c.ctx)
+	c.NoAttributes = true
 	checked, err := c.authenticateWithoutTouch()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {
