@@ -99,6 +99,8 @@ func ErrRequestPartlyApplied(err error, done int, action string) error {
 	partial := *e
 	partial.Err = errors.Join(ErrPartlyApplied, e.Err)
 	partial.Code = session.CodeOutcomeUnknown
-	partial.Message = action + ", then: " + strings.TrimSuffix(e.Message, advice) + advice
+	// These statements hold only for the last write.
+	cause := strings.NewReplacer("; nothing was changed", "", "; the request was not executed", "").Replace(e.Message)
+	partial.Message = action + ", then: " + strings.TrimSuffix(cause, advice) + advice
 	return &partial
 }
