@@ -127,10 +127,11 @@ func appendParents[T any](nodes, children []*tree[T]) []*tree[T] {
 
 func partCount[E any](entries []E) int { return (len(entries) + maxWidth - 1) / maxWidth }
 
-// part returns the i-th of partCount equal parts. Parts share no memory, so that none keeps another alive.
+// part returns the i-th of partCount equal parts. Parts share no memory, so that none keeps another alive. They
+// have little spare capacity, which no quota would count.
 func part[E any](entries []E, i int) []E {
 	parts := partCount(entries)
-	if parts == 1 {
+	if spare := cap(entries) - len(entries); parts == 1 && spare <= 1+len(entries)/8 {
 		return entries
 	}
 	size, longer := len(entries)/parts, len(entries)%parts
@@ -154,6 +155,7 @@ func mergeNarrow[T any](siblings []*tree[T]) []*tree[T] {
 			merged = append(merged[:n-2], mergeNarrow(merged[n-2:])...)
 		}
 	}
+	clear(siblings[len(merged):]) // or the parent would keep the replaced nodes alive
 	return merged
 }
 

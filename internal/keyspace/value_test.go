@@ -114,6 +114,46 @@ func TestValue_SizeEstimatesHeap(t *testing.T) {
 	}
 }
 
+func TestValue_SizeEstimatesHeapAfterRemovals(t *testing.T) {
+	const elements, keptEvery = 1024, 31 // one or two remain in each leaf
+	var members, pairs, scored, list, removed strings.Builder
+	for i := range elements {
+		fmt.Fprintf(&members, " m%07d", i)
+		fmt.Fprintf(&pairs, " m%07d value", i)
+		fmt.Fprintf(&scored, " %d m%07d", i, i)
+		if i%keptEvery == 0 {
+			list.WriteString(" kept")
+			continue
+		}
+		list.WriteString(" removed")
+		fmt.Fprintf(&removed, " m%07d", i)
+	}
+	for _, c := range []struct{ add, remove string }{
+		{"RPUSH k" + list.String(), "LREM k 0 removed"},
+		{"RPUSH k" + list.String(), "LTRIM k 100 132"},
+		{"SADD k" + members.String(), "SREM k" + removed.String()},
+		{"HSET k" + pairs.String(), "HDEL k" + removed.String()},
+		{"ZADD k" + scored.String(), "ZREM k" + removed.String()},
+		{"ZADD k" + scored.String(), "ZREMRANGEBYRANK k 20 1000"},
+	} {
+		values := make([]keyspace.Value, 50)
+		s, estimate := newStore(), 0
+		before := heapBytes()
+		for i := range values {
+			s.must(t, c.add)
+			s.must(t, c.remove)
+			values[i] = s.dbs[0]["k"].Value
+			estimate += values[i].Size()
+			s.must(t, "DEL k")
+		}
+		ratio := float64(estimate) / float64(heapBytes()-before)
+		t.Logf("%.20s: Size %d is %.2f of the heap", c.remove, values[0].Size(), ratio)
+		if ratio < 0.85 {
+			t.Fail()
+		}
+	}
+}
+
 func TestValue_UnchangedByConcurrentWrites(t *testing.T) {
 	t.Parallel()
 	for _, c := range collections {
