@@ -124,7 +124,7 @@ func (c *Importer) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsm
 func (c *Importer) policyRevisions(yield func(*fsmpb.StoredRevisions) bool) {
 	for _, p := range c.source.PolicyRevisions() {
 		for _, l := range p.Lifetimes {
-			l.UntilMs += c.shiftMS
+			shift(c.shiftMS, &l.UntilMs)
 		}
 		if !yield(p) {
 			return
@@ -136,7 +136,7 @@ func (c *Importer) users(yield func(*fsmpb.StoredUser) bool) {
 	for u := range c.source.Users() {
 		if u.Account != nil {
 			c.Accounts++
-			u.Account.CreatedMs += c.clockShiftMS
+			shift(c.clockShiftMS, &u.Account.CreatedMs)
 			u.Account.Md5Verifier = c.remapSealKey(u.Account.Md5Verifier)
 		}
 		if f := u.SecondFactors; f != nil {
@@ -178,9 +178,7 @@ func (c *Importer) sessions(yield func(*fsmpb.StoredSession) bool) {
 // the keyspace notification setting are kept, because applications send them only when they start.
 func (c *Importer) keys(yield func(*fsmpb.StoredKey) bool) {
 	for k := range c.source.Keys() {
-		if k.ExpireAt != 0 && k.ExpireAt < fsm.MaxClockMS {
-			k.ExpireAt += c.shiftMS
-		}
+		shift(c.shiftMS, &k.ExpireAt)
 		if c.keepsKey(k) && !yield(k) {
 			return
 		}
@@ -201,7 +199,7 @@ func (c *Importer) keepsKey(k *fsmpb.StoredKey) bool {
 
 func (c *Importer) tombstones(yield func(*fsmpb.Tombstone) bool) {
 	for _, t := range c.source.Tombstones() {
-		t.ExpireAt += c.shiftMS
+		shift(c.shiftMS, &t.ExpireAt)
 		if !yield(t) {
 			return
 		}
@@ -217,25 +215,31 @@ func (c *Importer) FinishImportCommand() *fsmpb.Command {
 
 // shiftTimestamps shifts a session's timestamps by the time since the backup.
 func (c *Importer) shiftTimestamps(s *fsmpb.StoredSession) {
-	for _, timestamp := range []*int64{&s.CreatedMs, &s.LastUseMs, &s.LastActivityMs, &s.AuthMs} {
-		*timestamp += c.shiftMS
-	}
+	shift(c.shiftMS, &s.CreatedMs, &s.LastUseMs, &s.LastActivityMs, &s.AuthMs)
 	for _, k := range s.Retired {
-		if k.GraceMs != 0 {
-			k.GraceMs += c.shiftMS
-		}
+		shift(c.shiftMS, &k.GraceMs)
 	}
 	if s.Device != nil {
-		s.Device.KeyExpiryMs += c.shiftMS
+		shift(c.shiftMS, &s.Device.KeyExpiryMs)
 	}
-	if s.Value.GetAccessMs() != 0 {
-		s.Value.AccessMs += c.shiftMS
+	if s.Value != nil {
+		shift(c.shiftMS, &s.Value.AccessMs)
 	}
 	if s.Claims != nil { // Extend does not vouch for what a provider or directory has said
-		s.Claims.ExpiryMs += c.clockShiftMS
+		shift(c.clockShiftMS, &s.Claims.ExpiryMs, &s.Claims.RecheckMs)
 	}
 	if s.Provider != nil {
-		s.Provider.DueMs += c.clockShiftMS
+		shift(c.clockShiftMS, &s.Provider.DueMs)
+	}
+}
+
+// shift adds byMS to timestamps, except to 0 (none) and from fsm.MaxClockMS on (never). The results stay in the valid
+// range, because one invalid record fails the restore after the cluster has dropped its state.
+func shift(byMS int64, timestampsMS ...*int64) {
+	for _, ms := range timestampsMS {
+		if *ms != 0 && *ms < fsm.MaxClockMS {
+			*ms = min(max(*ms+byMS, 1), fsm.MaxClockMS)
+		}
 	}
 }
 
