@@ -200,9 +200,10 @@ func TestMemoryBytes_CoverSizeClasses(t *testing.T) {
 	}{
 		{"set TEXT v", 769}, {"set KEY TEXT", 3457}, {"set KEY TEXT", 32769}, {"append KEY TEXT", 4097},
 		{"hset KEY TEXT TEXT", 3457}, {"sadd KEY TEXT", 6913}, {"zadd KEY 1 TEXT", 4097}, {"rpush KEY TEXT", 32769},
-		{"xadd KEY * field TEXT", 4097},
+		{"xadd KEY * field TEXT", 4097}, {"copy " + sessionKey(1) + " KEY", 32768},
 	} {
 		a := newShop(t, fsm.Options{})
+		a.done(operation("set", sessionKey(1), noise(1, c.length)))
 		heap, accounted := testutil.LiveHeapBytes(), a.m.MemoryBytes()
 		for n := range totalBytes / c.length {
 			placeholders := strings.NewReplacer("KEY", fmt.Sprint(n), "TEXT", fmt.Sprintf("%0*d", c.length, n))

@@ -107,6 +107,11 @@ func (d database) write(k *txKey, key string, e keyspace.Entry) {
 	if k.Value == nil {
 		d.Notify(keyspace.ClassNew, "new", key)
 	}
+	leavesSessionKey := !k.isSession && d.source != nil && d.source.isSession
+	if s, isString := e.Value.(keyspace.String); isString && leavesSessionKey {
+		d.charge(keyspace.CopyCost(len(s)))
+		e.Value = keyspace.String(strings.Clone(string(s))) // it is part of a blob, which may have a larger size class
+	}
 	k.Entry, k.dirty = e, true
 }
 
