@@ -63,3 +63,6 @@ func (l observedLock) Unlock() {
 	l.onUnlock()
 	l.tryLocker.Unlock()
 }
+
+// RetainedBytes returns a number that grows by the memory that running snapshots retain.
+func (m *Machine) RetainedBytes() int64 { return stateOf(m).retainedBytes() }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -53,6 +54,67 @@ func TestSnapshot_IsCanceledWhenItRetainsTooMuch(t *testing.T) {
 				t.Errorf("after everything has changed: %v, want overloaded", err)
 			}
 		})
+	}
+}
+
+// doAll applies commands whose words are separated by spaces.
+func (a *shop) doAll(commands ...string) {
+	a.t.Helper()
+	for _, command := range commands {
+		words := strings.Split(command, " ")
+		a.done(operation(words[0], words[1:]...))
+	}
+}
+
+// The short commands replace 24 MB, and leave the size of each key as it is.
+func TestSnapshot_CountsReplacedCollections(t *testing.T) {
+	t.Parallel()
+	const keys = 80
+	element := strings.Repeat("x", 300_000)
+	for _, c := range []struct{ add, replace string }{
+		{"rpush new ", "rename new %d"}, {"rpush new ", "copy new %d replace"}, {"sadd new ", "sunionstore %d new"},
+		{"sadd new ", "sinterstore %d new"}, {"zadd new 1 ", "zrangestore %d new 0 -1"},
+	} {
+		a := newShop(t, fsm.Options{})
+		replaceAll := func() {
+			for n := range keys {
+				a.doAll(c.add+element, fmt.Sprintf(c.replace, n), "del new")
+			}
+		}
+		replaceAll()
+		s := a.m.Snapshot()
+		replaceAll()
+		a.must(reportMemory(256<<20, ""))
+		a.apply()
+		if s.Err() == nil {
+			t.Errorf("%s: the snapshot was not canceled", c.replace)
+		}
+		s.Release()
+	}
+}
+
+// It is not parallel, because it measures the heap.
+func TestSnapshot_CountsLeavesOfScatteredEdits(t *testing.T) {
+	const fields, perCommand = 50_000, 1000
+	a := newShop(t, fsm.Options{})
+	setFields := func(count int) {
+		for first := 0; first < count; first += perCommand {
+			args := []string{"hash"}
+			for n := range perCommand {
+				args = append(args, fmt.Sprint(first+n), fmt.Sprint(count))
+			}
+			a.done(operation("hset", args...))
+		}
+		a.entries = nil
+	}
+	setFields(fields)
+	s := a.m.Snapshot()
+	defer s.Release()
+	heap, counted := testutil.LiveHeapBytes(), a.m.RetainedBytes()
+	setFields(fields / 25)
+	heap, counted = testutil.LiveHeapBytes()-heap, a.m.RetainedBytes()-counted
+	if counted < heap {
+		t.Errorf("the snapshot retains %d bytes, of which %d are counted", heap, counted)
 	}
 }
 

@@ -74,8 +74,9 @@ type operationState struct {
 type txKey struct {
 	namedKey
 	keyspace.Entry
-	isSession bool // otherwise it is a plain key
-	dirty     bool
+	isSession  bool // otherwise it is a plain key
+	dirty      bool
+	wasCleared bool // so its value need not share anything with the stored one
 
 	// The key's stored content before the transaction: a plain key (item) or a session. At most one is set.
 	item    *kvstore.Item
@@ -113,6 +114,7 @@ func (k *txKey) clear() {
 		k.dirty = true
 	}
 	k.Entry = keyspace.Entry{}
+	k.wasCleared = true
 	k.owner = ""
 	k.unreadable = false
 	k.unparsed = false

@@ -89,8 +89,8 @@ func (r *keyRetention) countFlush(d *sharedDatabase, bytes int64) {
 	*d = sharedDatabase{}
 }
 
-// countOverwrittenElements counts the elements of a collection that the transaction may have replaced with others of
-// the same size, which countWrite cannot see.
+// countOverwrittenElements counts the elements and tree nodes of a collection that the transaction may have replaced
+// with others of the same size, which countWrite cannot see.
 func (o *overlay) countOverwrittenElements(k *txKey) {
 	d := o.t.sharedWithSnapshot(o.app, k.db)
 	if d == nil || d.keys[k.hash] == 0 {
@@ -99,7 +99,11 @@ func (o *overlay) countOverwrittenElements(k *txKey) {
 	if o.encodedBytes == 0 { // SizeVT visits all operations
 		o.encodedBytes = o.tx.SizeVT()
 	}
-	retained := min(d.keys[k.hash], int64(o.encodedBytes+o.memoryBytes))
+	retained := d.keys[k.hash]
+	if !k.wasCleared {
+		copiedBytes := int64(o.work) // copying a leaf costs more units than it has bytes
+		retained = min(retained, int64(o.encodedBytes+o.memoryBytes)+copiedBytes)
+	}
 	d.keys[k.hash] -= retained
 	o.t.retention.retain(d, retained)
 }
