@@ -104,7 +104,7 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent sessionSlot) *s
 		return contract.ErrSessionLacksSecondFactor()
 	case roles&^impliedRoles(s.effectiveRoles(rec)) != 0:
 		return errDelegatedRoleNotHeld()
-	case c.Site != "" && (!isAtSite || rec.isPermanent()):
+	case rec.isSiteKey(), c.Site != "" && (!isAtSite || rec.isPermanent()):
 		return contract.ErrOutsideAudience()
 	case len(s.sessions.delegated.Get(parent)) >= contract.MaxDelegatedSessions &&
 		(c.Site == "" || s.sessions.siteSessionToEvict(parent) == 0):

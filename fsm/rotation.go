@@ -130,6 +130,8 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 		return errCannotReauthenticateDelegatedSession()
 	case s.sessions.at(presented.slot).isFromProvider():
 		return errCannotReauthenticateProviderSession()
+	case s.sessions.at(presented.slot).isSiteKey():
+		return contract.ErrOutsideAudience()
 	case !a.Trusted:
 		_, err := s.authorizePasswordLogin(user, a.UserVersion, a.External)
 		return err

@@ -102,3 +102,15 @@ func TestSiteKey_NotFromProviderSessionWithoutRequiredFactor(t *testing.T) {
 	l.must(&fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: policy}})
 	l.wantCode(createSiteKey(1, 3), session.CodeForbidden)
 }
+
+// No snapshot could be loaded with the resulting session.
+func TestSiteKey_CannotReauthenticateOrDelegate(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(directoryLoginAtSite(1))
+	l.must(createSiteKey(1, 2))
+	l.wantCode(delegate(delegation(2, 3)), session.CodeForbidden)
+	reauthentication := rotationRequest(2, 4)
+	reauthentication.Reauthentication = &fsmpb.Reauthentication{External: true}
+	l.wantCode(rotate(reauthentication), session.CodeForbidden)
+}
