@@ -35,6 +35,8 @@ type Snapshot interface {
 	AccountCount() int
 	// SessionCount returns how many sessions the snapshot holds, including expired ones.
 	SessionCount() int
+	// MemoryBytes is Machine.MemoryBytes at Index.
+	MemoryBytes() int64
 	// WriteTo streams the snapshot. It runs concurrently with Apply. It needs 16 bytes of memory per session to sort
 	// the sessions.
 	WriteTo(w io.Writer) (int64, error)
@@ -131,6 +133,9 @@ func (s *snapshot) AccountCount() int { return s.accountCount }
 
 // SessionCount implements Snapshot.
 func (s *snapshot) SessionCount() int { return s.sessionCount }
+
+// MemoryBytes implements Snapshot.
+func (s *snapshot) MemoryBytes() int64 { return s.stateBytes }
 
 // WriteTo implements Snapshot.
 func (s *snapshot) WriteTo(w io.Writer) (written int64, err error) {

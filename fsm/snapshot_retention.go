@@ -37,11 +37,12 @@ type snapshotHold struct {
 	cancel context.CancelCauseFunc
 	free   func() // lets the state reuse the memory; idempotent
 
+	stateBytes int64 // accounted when the snapshot began; immutable
+
 	// Only the applying goroutine uses these.
 	paced           bool
 	fragmentedBytes int64 // of the arena and the pools when the snapshot began
 	retainedFrom    int64 // state.retainedBytes when the snapshot began
-	stateBytes      int64 // accounted when the snapshot began
 	overheadBytes   int64 // of the heap beyond stateBytes then
 	pace            snapshotPace
 

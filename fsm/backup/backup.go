@@ -44,6 +44,8 @@ type Info struct {
 	Users    int       `json:"users"`   // with an account
 	Sessions int       `json:"sessions"`
 	Key      string    `json:"key,omitempty"` // ID of the encryption key; "" = unencrypted
+	// MemoryBytes is the accounted size of the state.
+	MemoryBytes int64 `json:"memory_bytes"`
 }
 
 // Errors for unusable files.
@@ -57,7 +59,7 @@ var (
 func Write(w io.Writer, cluster string, state fsm.Snapshot, keys encryption.Keyring) error {
 	info := Info{
 		Format: Format, Cluster: cluster, Time: state.Time(), Index: state.Index(),
-		Users: state.AccountCount(), Sessions: state.SessionCount(),
+		Users: state.AccountCount(), Sessions: state.SessionCount(), MemoryBytes: state.MemoryBytes(),
 	}
 	if keys.Enabled() {
 		info.Key = keys.ID()

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -166,6 +168,11 @@ func (m *Manager) Restore(
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken before its cluster was closed for the migration")
 	}
+	if o.Sessions == session.KeepSessions {
+		if err := m.checkFitsMemory(read.Info.MemoryBytes); err != nil {
+			return session.RestoreResult{}, err
+		}
+	}
 	if !o.Extend {
 		if err := m.checkNotFromFuture(ctx, from.WallOffset().Time(from.ClockMS())); err != nil {
 			return session.RestoreResult{}, err
@@ -210,6 +217,22 @@ func (m *Manager) spoolSnapshot(read *backup.Reader) (*spool.File, error) {
 		return nil, session.Invalid("body", "%v", err)
 	}
 	return spooled, nil
+}
+
+// checkFitsMemory rejects a state that a node cannot hold. It only warns of one above the budget: the backup's own
+// cluster can have exceeded that, and the sessions that have expired since are not restored.
+func (m *Manager) checkFitsMemory(stateBytes int64) error {
+	switch node := m.fsm.MinMemoryNode(); {
+	case node.Bytes == 0: // no node has reported its memory
+	case stateBytes > node.Bytes:
+		return session.Invalid("body", "the backup's data takes %s, but a node has only %s of memory; give the nodes "+
+			"more (limits.memory), or restore with --sessions drop",
+			humanize.IBytes(uint64(stateBytes)), humanize.IBytes(uint64(node.Bytes)))
+	case stateBytes > node.BudgetBytes():
+		m.config.Logger.Warn("the backup exceeds the memory budget, so logins can fail after the restore; "+node.Advice(),
+			"backup_bytes", stateBytes, "budget_bytes", node.BudgetBytes())
+	}
+	return nil
 }
 
 // checkNotFromFuture rejects a backup whose age is negative, because only the operator knows which clock was wrong.
