@@ -149,11 +149,11 @@ func (c *conn) awaitRetrySignal(w *waiter) error {
 		} else if c.subscriber != nil && c.subscriber.backlog.Load() > 0 {
 			return errRequeue
 		}
-		chunks := len(t.ahead)
+		chunks := t.ahead.Len()
 		if !t.readAhead(scratch, deadline) {
 			return resp.ErrBuffersFull
 		}
-		hasInput := len(t.ahead) > chunks
+		hasInput := t.ahead.Len() > chunks
 		if hasInput || t.readErr != nil {
 			c.awaitIOTurnInCrowd()
 		}

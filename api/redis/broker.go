@@ -64,7 +64,7 @@ type pubsubBroker struct {
 	mu          sync.Mutex
 	matching    matchBudget
 	subscribers map[*subscriber]bool
-	topics      [topicKinds]map[string]*shrinkingSet[*subscriber]
+	topics      [topicKinds]shrinkingMap[string, *shrinkingSet[*subscriber]]
 }
 
 func newPubsubBroker(s *Server, app *sharedApplicationState) *pubsubBroker {
@@ -72,7 +72,7 @@ func newPubsubBroker(s *Server, app *sharedApplicationState) *pubsubBroker {
 		account: memoryAccount{
 			budget: &s.budget, app: app,
 		}, closed: s.metrics.closedSubscribers, arrived: make(chan struct{}, 1),
-		subscribers: map[*subscriber]bool{}, topics: [topicKinds]map[string]*shrinkingSet[*subscriber]{{}, {}},
+		subscribers: map[*subscriber]bool{},
 	}
 }
 
@@ -147,17 +147,17 @@ func (b *pubsubBroker) fanOutPendingMessages() {
 
 // fanOutToPatterns disconnects the subscribers of the patterns for which the budget does not suffice.
 func (b *pubsubBroker) fanOutToPatterns(m *pubsubMessage) {
-	if len(b.topics[patternTopic]) == 0 {
+	if b.topics[patternTopic].len() == 0 {
 		return
 	}
 	b.matching.refill(time.Now())
-	for pattern, subscribers := range b.topics[patternTopic] {
+	for pattern, subscribers := range b.topics[patternTopic].all() {
 		matches, err := keyspace.MatchChannel(&b.matching, pattern, m.channel)
 		if err != nil {
 			for s := range subscribers.all() {
 				s.disconnect(closedOverflow)
 			}
-			delete(b.topics[patternTopic], pattern) // it must cost nothing while its connections close
+			b.topics[patternTopic].remove(pattern) // it must cost nothing while its connections close
 		} else if matches {
 			b.fanOut(messageDelivery{m, patternTopic, pattern})
 		}
@@ -165,7 +165,7 @@ func (b *pubsubBroker) fanOutToPatterns(m *pubsubMessage) {
 }
 
 func (b *pubsubBroker) fanOut(d messageDelivery) {
-	subscribers := b.topics[d.kind][d.topic]
+	subscribers := b.topics[d.kind].get(d.topic)
 	if subscribers == nil {
 		return
 	}
@@ -203,10 +203,10 @@ func (b *pubsubBroker) addSubscriptions(s *subscriber, kind topicKind, names []s
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range names {
-		if b.topics[kind][name] == nil {
-			b.topics[kind][name] = &shrinkingSet[*subscriber]{}
+		if b.topics[kind].get(name) == nil {
+			b.topics[kind].put(name, &shrinkingSet[*subscriber]{})
 		}
-		b.topics[kind][name].add(s)
+		b.topics[kind].get(name).add(s)
 		s.topics[kind].add(name)
 		b.subscribers[s] = true
 		b.inUse.Store(true)
@@ -221,13 +221,13 @@ func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind topicKind, names 
 	defer b.mu.Unlock()
 	for _, name := range names {
 		s.topics[kind].remove(name)
-		subscribers := b.topics[kind][name]
+		subscribers := b.topics[kind].get(name)
 		if subscribers == nil { // fanOutToPatterns has removed the pattern
 			continue
 		}
 		subscribers.remove(s)
 		if subscribers.len() == 0 {
-			delete(b.topics[kind], name)
+			b.topics[kind].remove(name)
 		}
 	}
 	if s.subscriptionCount() == 0 {

@@ -182,7 +182,7 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 	}
 	c.flush()
 	c.pauseIfShed()
-	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.shouldStopBlocking(); c.flush() {
+	for deadline := c.readDeadline(); c.transport.ahead.Len() > 0 || !c.shouldStopBlocking(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {
 			c.markUsed()
 			if err := c.server.service.AwaitState(c.transport.raw.Context()); err != nil {

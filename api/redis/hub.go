@@ -24,8 +24,7 @@ func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Ke
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &keyspaceEventHub{
 		broker: newPubsubBroker(s, app), registry: newSubscriptionRegistry(s.config.SubscriptionLease),
-		waiters: popWaiterQueues{queues: map[blockingKey][]*popWaiter{}},
-		stop:    cancel,
+		stop: cancel,
 	}
 	stopListening := k.Listen(h.handleEvent)
 	s.running.Go(func() {

@@ -11,7 +11,7 @@ type streamReaders struct {
 	all readerGroup
 
 	mu    sync.Mutex // never held while a group's is, because apply waits for it
-	byKey map[blockingKey]*readerGroup
+	byKey shrinkingMap[blockingKey, *readerGroup]
 }
 
 // readerGroup is a set of readers that are signaled together.
@@ -40,15 +40,12 @@ func (s *streamReaders) add(w *waiter) (remove func()) {
 func (s *streamReaders) retainGroups(keys []blockingKey) (groups []*readerGroup) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byKey == nil {
-		s.byKey = map[blockingKey]*readerGroup{}
-	}
 	for _, key := range keys {
-		if s.byKey[key] == nil {
-			s.byKey[key] = &readerGroup{}
+		if s.byKey.get(key) == nil {
+			s.byKey.put(key, &readerGroup{})
 		}
-		s.byKey[key].references++
-		groups = append(groups, s.byKey[key])
+		s.byKey.get(key).references++
+		groups = append(groups, s.byKey.get(key))
 	}
 	return groups
 }
@@ -57,9 +54,9 @@ func (s *streamReaders) releaseGroups(keys []blockingKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, key := range keys {
-		s.byKey[key].references--
-		if s.byKey[key].references == 0 {
-			delete(s.byKey, key)
+		s.byKey.get(key).references--
+		if s.byKey.get(key).references == 0 {
+			s.byKey.remove(key)
 		}
 	}
 }
@@ -67,7 +64,7 @@ func (s *streamReaders) releaseGroups(keys []blockingKey) {
 func (s *streamReaders) wakeReadersOfKey(key blockingKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if g := s.byKey[key]; g != nil {
+	if g := s.byKey.get(key); g != nil {
 		g.wake()
 	}
 }

@@ -42,7 +42,7 @@ type subscriptionRegistry struct {
 	rewrite bool // the stored hashes are wrong
 
 	mu        sync.Mutex
-	counts    [topicKinds]map[string]int
+	counts    [topicKinds]shrinkingMap[string, int]
 	dirty     map[channelOrPattern]bool
 	contactAt time.Time // when the cluster last responded to a write
 }
@@ -52,21 +52,21 @@ func newSubscriptionRegistry(lease time.Duration) *subscriptionRegistry {
 	return &subscriptionRegistry{
 		id: id, lease: lease, keys: [...]string{keyspace.PubSubChannels + id, keyspace.PubSubPatterns + id},
 		storing: make(chan struct{}, 1),
-		counts:  [topicKinds]map[string]int{{}, {}}, dirty: map[channelOrPattern]bool{},
+		dirty:   map[channelOrPattern]bool{},
 	}
 }
 
 func (r *subscriptionRegistry) adjustCounts(kind topicKind, names []string, delta int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.counts[channelTopic])+len(r.counts[patternTopic]) == 0 {
+	if r.counts[channelTopic].len()+r.counts[patternTopic].len() == 0 {
 		r.contactAt = time.Now() // a new lease starts
 	}
 	for _, name := range names {
 		r.dirty[channelOrPattern{kind, name}] = true
-		r.counts[kind][name] += delta
-		if r.counts[kind][name] == 0 {
-			delete(r.counts[kind], name)
+		r.counts[kind].put(name, r.counts[kind].get(name)+delta)
+		if r.counts[kind].get(name) == 0 {
+			r.counts[kind].remove(name)
 		}
 	}
 }
@@ -153,20 +153,20 @@ func (r *subscriptionRegistry) takePendingCountUpdates() (changes []contract.Com
 		changes = append(changes, systemDBCommand("del", r.keys[:]...))
 		clear(r.dirty)
 		for kind := range topicKinds {
-			for name := range r.counts[kind] {
+			for name := range r.counts[kind].all() {
 				r.dirty[channelOrPattern{kind, name}] = true
 			}
 		}
 	}
 	for t := range r.dirty {
-		if n := r.counts[t.kind][t.name]; n > 0 {
+		if n := r.counts[t.kind].get(t.name); n > 0 {
 			changes = append(changes, systemDBCommand("hset", r.keys[t.kind], t.name, strconv.Itoa(n)))
 		} else {
 			changes = append(changes, systemDBCommand("hdel", r.keys[t.kind], t.name))
 		}
 	}
 	r.dirty = map[channelOrPattern]bool{}
-	return changes, [...]int{len(r.counts[channelTopic]), len(r.counts[patternTopic])}
+	return changes, [...]int{r.counts[channelTopic].len(), r.counts[patternTopic].len()}
 }
 
 // writeCountUpdates writes subscriber counts to this node's Redis hashes, in transactions that each refresh the TTL. It

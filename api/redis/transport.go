@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"container/list"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -18,8 +19,9 @@ const (
 	// largeChunk is the size of reads while a client sends more than resp.BufferSize at once.
 	largeChunk = 64 << 10
 	// smallChunk is the size of reads while a client is blocked, and normally sends nothing.
-	smallChunk    = 512
-	chunkOverhead = 48
+	smallChunk = 512
+	// chunkOverhead is the size of a list.Element and a bytes.Reader.
+	chunkOverhead = 96
 	// stallDelay is how long a write may take before read-ahead starts.
 	stallDelay = 5 * time.Millisecond
 	// lingerTimeout is how long a client may take to read its last replies.
@@ -36,8 +38,9 @@ type transport struct {
 	writeTimeout time.Duration
 	writeBy      time.Time // replaces writeTimeout while the replies exceed the budget; otherwise zero
 
-	ahead             [][]byte // received, but not parsed yet
-	streaming         bool     // the last read filled its buffer
+	// ahead has a *bytes.Reader for each chunk that is received, but not parsed yet. A slice would keep its largest size.
+	ahead             list.List
+	streaming         bool // the last read filled its buffer
 	readErr, writeErr error
 	woken             atomic.Bool
 
@@ -78,7 +81,7 @@ func (t *transport) readAhead(scratch []byte, deadline time.Time) bool {
 		return false
 	}
 	if n := t.readSocket(scratch, deadline); n > 0 {
-		t.ahead = append(t.ahead, bytes.Clone(scratch[:n]))
+		t.ahead.PushBack(bytes.NewReader(bytes.Clone(scratch[:n])))
 		unused -= n + chunkOverhead
 	}
 	t.account.release(unused)
@@ -93,15 +96,15 @@ func (t *transport) readAheadLargeChunk(deadline time.Time) bool {
 
 // consumeReadAheadBuffer moves data that was read ahead to p.
 func (t *transport) consumeReadAheadBuffer(p []byte) int {
-	if len(t.ahead) == 0 {
-		t.ahead = nil
+	first := t.ahead.Front()
+	if first == nil {
 		return 0
 	}
-	n := copy(p, t.ahead[0])
-	t.account.release(n)
-	if t.ahead[0] = t.ahead[0][n:]; len(t.ahead[0]) == 0 {
-		t.ahead[0], t.ahead = nil, t.ahead[1:]
-		t.account.release(chunkOverhead)
+	chunk := first.Value.(*bytes.Reader)
+	n, _ := chunk.Read(p)
+	if chunk.Len() == 0 {
+		t.ahead.Remove(first)
+		t.account.release(int(chunk.Size()) + chunkOverhead)
 	}
 	return n
 }
@@ -109,7 +112,7 @@ func (t *transport) consumeReadAheadBuffer(p []byte) int {
 // read returns the next input, from the read-ahead buffer or the socket. Like readSocket, it returns 0 after the
 // deadline, an interrupt or an error.
 func (t *transport) read(p []byte, deadline time.Time) int {
-	if len(t.ahead) > 0 {
+	if t.ahead.Len() > 0 {
 		return t.consumeReadAheadBuffer(p)
 	}
 	if t.streaming && t.readAheadLargeChunk(deadline) {

@@ -44,7 +44,7 @@ type popWaiter struct {
 // that leaves signals the next.
 type popWaiterQueues struct {
 	mu     sync.Mutex
-	queues map[blockingKey][]*popWaiter
+	queues shrinkingMap[blockingKey, []*popWaiter]
 }
 
 func (q *popWaiterQueues) addWaiter(w *popWaiter) {
@@ -52,7 +52,7 @@ func (q *popWaiterQueues) addWaiter(w *popWaiter) {
 	defer q.mu.Unlock()
 	w.parked = false
 	for _, key := range w.keys {
-		q.queues[key] = append(q.queues[key], w)
+		q.queues.put(key, append(q.queues.get(key), w))
 	}
 }
 
@@ -61,7 +61,7 @@ func (q *popWaiterQueues) addWaiter(w *popWaiter) {
 func (q *popWaiterQueues) isBehindBlockedWaiter(w *popWaiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return slices.ContainsFunc(w.keys, func(key blockingKey) bool { return q.queues[key][0].parked })
+	return slices.ContainsFunc(w.keys, func(key blockingKey) bool { return q.queues.get(key)[0].parked })
 }
 
 // waitForEarlierWaiters delays a new client's pop while clients that blocked earlier on the same keys retry theirs.
@@ -81,7 +81,7 @@ func (q *popWaiterQueues) waitForEarlierWaiters(ctx context.Context, w *popWaite
 func (q *popWaiterQueues) firstWaiterRetryChan(key blockingKey) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.queues[key][0].retry
+	return q.queues.get(key)[0].retry
 }
 
 // markWaiterBlocked records an attempt that found nothing.
@@ -106,16 +106,16 @@ func (q *popWaiterQueues) removeWaiter(w *popWaiter) {
 	defer q.mu.Unlock()
 	w.finishPopAttempt()
 	for _, key := range w.keys {
-		i := slices.Index(q.queues[key], w)
-		queue := slices.Delete(q.queues[key], i, i+1)
+		i := slices.Index(q.queues.get(key), w)
+		queue := slices.Delete(q.queues.get(key), i, i+1)
 		if len(queue) == 0 {
-			delete(q.queues, key)
+			q.queues.remove(key)
 			continue
 		}
 		if isSparse(len(queue), cap(queue)) {
 			queue = slices.Clone(queue)
 		}
-		q.queues[key] = queue
+		q.queues.put(key, queue)
 		if i == 0 {
 			queue[0].wakeToRetryPop()
 		}
@@ -133,7 +133,7 @@ func (q *popWaiterQueues) wakeFirstWaiterOfKey(db int, name string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, valueType := range keyspace.Types() {
-		if queue := q.queues[blockingKey{db, name, valueType}]; len(queue) > 0 {
+		if queue := q.queues.get(blockingKey{db, name, valueType}); len(queue) > 0 {
 			queue[0].wakeToRetryPop()
 		}
 	}
@@ -142,7 +142,7 @@ func (q *popWaiterQueues) wakeFirstWaiterOfKey(db int, name string) {
 func (q *popWaiterQueues) wakeFirstWaiterOfAllKeys() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, queue := range q.queues {
+	for _, queue := range q.queues.all() {
 		queue[0].wakeToRetryPop()
 	}
 }
