@@ -35,7 +35,7 @@ type SnapshotTrigger struct {
 	since         logGrowth // growth of the log since the newest snapshot
 	snapshotBytes uint64    // size of the latest snapshot
 	damaged       bool      // the latest snapshot cannot be read
-	average       float64
+	tail          logTail
 }
 
 // logGrowth counts what has been appended to the log.
@@ -47,6 +47,7 @@ type logGrowth struct {
 func newSnapshotTrigger(cfg Config, space *spaceMeter) *SnapshotTrigger {
 	return &SnapshotTrigger{
 		maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, trailingBytes: cfg.TrailingBytes, space: space,
+		tail: logTail{maxBytes: catchUpFactor * cfg.TrailingBytes},
 	}
 }
 
@@ -86,7 +87,7 @@ func (t *SnapshotTrigger) ShouldSnapshot() bool {
 }
 
 // TrailingLogs returns how many entries to retain before a snapshot (raft.ReloadableConfig.TrailingLogs), so that they
-// hold about Config.TrailingBytes at the recent average entry size. Apply it before each compaction.
+// hold about Config.TrailingBytes. Apply it before each compaction.
 func (t *SnapshotTrigger) TrailingLogs() uint64 { return t.entriesOf(t.trailingBytes) }
 
 // TrailingLogsForCatchUp is TrailingLogs for a leader with a follower that is catching up, such as from a snapshot. The
@@ -102,7 +103,7 @@ func (t *SnapshotTrigger) entriesOf(bytes uint64) uint64 {
 	if t.space.nearlyFull.Load() {
 		bytes = min(bytes, nearlyFullTrailingBytes)
 	}
-	return uint64(min(maxTrailing, max(minTrailing, float64(bytes)/max(t.average, 1))))
+	return min(maxTrailing, max(minTrailing, t.tail.entriesOf(bytes)))
 }
 
 // IsNewestSnapshotDamaged reports whether reading the latest snapshot has failed.
@@ -118,22 +119,13 @@ func (t *SnapshotTrigger) recordDamage() {
 	t.damaged = true
 }
 
-// averageWindow is the number of entries in the moving average of their size.
-const averageWindow = 1024
-
 func (t *SnapshotTrigger) recordAppend(entries, bytes int) {
 	if entries == 0 {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	size := float64(bytes) / float64(entries)
-	if t.average == 0 {
-		t.average = size
-	} else {
-		weight := min(1, float64(entries)/averageWindow)
-		t.average += weight * (size - t.average)
-	}
+	t.tail.append(logSpan{entries: uint64(entries), bytes: uint64(bytes)})
 	t.since.entries += uint64(entries)
 	t.since.bytes += uint64(bytes)
 }

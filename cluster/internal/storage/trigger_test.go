@@ -183,6 +183,19 @@ func TestTrailingLogs_LimitedInBytes(t *testing.T) {
 	}
 }
 
+func TestTrailingLogs_CountLargeEntriesBeforeSmallOnes(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, storage.LogStoreBoltDB)
+	cfg.TrailingBytes = 1 << 20
+	s := open(t, cfg)
+	defer closeStore(t, s)
+	sized(t, s, 1, 100, 100_000)
+	sized(t, s, 101, 2100, 100)
+	if got := s.SnapshotTrigger().TrailingLogs(); got != 2008 {
+		t.Errorf("got %d entries, want the 2,000 small ones and 8 of 100 kB", got)
+	}
+}
+
 func TestTrailingLogs_EmptyLog(t *testing.T) {
 	t.Parallel()
 	s := open(t, config(t, storage.LogStoreBoltDB))
