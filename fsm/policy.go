@@ -99,7 +99,7 @@ func (p *policy) hasUsersOrSessions() bool { return p.users > 0 || p.absolute.n 
 func (p *policy) touchWindowMS() int64 { return p.EffectiveTouchWindow().Milliseconds() }
 
 // policyTable holds at most contract.MaxPolicies policies. Sessions and users refer to a policy by its index, which is
-// stable.
+// stable. Snapshots keep it, because results depend on the order of the indexes.
 type policyTable struct {
 	byIndex [contract.MaxPolicies]*policy
 	n       int
@@ -122,8 +122,10 @@ func (ps *policyTable) find(name string) (uint8, *policy) {
 }
 
 // add stores p at the lowest free index, which must exist.
-func (ps *policyTable) add(p *policy) {
-	i := slices.Index(ps.byIndex[:], nil)
+func (ps *policyTable) add(p *policy) { ps.addAt(slices.Index(ps.byIndex[:], nil), p) }
+
+// addAt stores p at a free index.
+func (ps *policyTable) addAt(i int, p *policy) {
 	ps.byIndex[i] = p
 	ps.n++
 	ps.top = max(ps.top, i+1)

@@ -137,13 +137,8 @@ func (b *snapshotRestorer) restoreHeader(record []byte) *session.Error {
 	if err := b.restoreMigration(h.Migration); err != nil {
 		return check.Within("migration", err)
 	}
-	if len(h.PolicyStates) != len(cluster.policies) {
-		return session.Invalid("policy_states", "has %d elements for %d policies", len(h.PolicyStates), len(cluster.policies))
-	}
-	for _, m := range h.PolicyStates {
-		if err := b.restorePolicyState(m); err != nil {
-			return check.Within("policy_states", err)
-		}
+	if err := b.restorePolicies(cluster.policies, h.PolicyStates); err != nil {
+		return err
 	}
 	decoders, err := b.registry.Restore(h)
 	if err != nil {
@@ -155,6 +150,24 @@ func (b *snapshotRestorer) restoreHeader(record []byte) *session.Error {
 	b.decoders = decoders
 	if b.onHeader != nil {
 		b.onHeader()
+	}
+	return nil
+}
+
+// restorePolicies gives each policy its former index and state. Both lists are in the same order.
+func (b *snapshotRestorer) restorePolicies(policies []*policy, states []*fsmpb.PolicyState) *session.Error {
+	if len(states) != len(policies) {
+		return session.Invalid("policy_states", "has %d elements for %d policies", len(states), len(policies))
+	}
+	b.policies = policyTable{}
+	for i, m := range states {
+		if m.Index >= contract.MaxPolicies || b.policies.at(uint8(m.Index)) != nil {
+			return session.Invalid("policy_states.index", "is out of range, or that of another policy")
+		}
+		b.policies.addAt(int(m.Index), policies[i])
+		if err := b.restorePolicyState(m); err != nil {
+			return check.Within("policy_states", err)
+		}
 	}
 	return nil
 }

@@ -335,6 +335,7 @@ func forgeHeaders(t *testing.T, data []byte) []forgery {
 		"attempt_serial":                   func(h *header) { h.AttemptSerial = 1 << 63 },
 		"cluster.version":                  func(h *header) { h.Cluster.Version = 1 << 63 },
 		"migration.phase":                  func(h *header) { h.Migration = &fsmpb.MigrationState{Phase: 99} },
+		"policy_states.index":              func(h *header) { h.PolicyStates[0].Index = 1 << 8 },
 		"policy_states.latest_creation_ms": func(h *header) { h.PolicyStates[0].LatestCreationMs = -1 },
 		"seal_holders.node":                func(h *header) { h.SealHolders[0].Node = "" },
 		"challenge_secrets.hour_ms":        func(h *header) { h.ChallengeSecrets[0].HourMs++ },

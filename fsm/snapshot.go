@@ -100,7 +100,9 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 		Cluster: s.encodeClusterConfig(), Migration: s.migration.encode(),
 	}
 	for _, p := range s.policies.sorted() {
+		index, _ := s.policies.find(p.Name)
 		h.PolicyStates = append(h.PolicyStates, &fsmpb.PolicyState{
+			Index:            uint32(index),
 			Revisions:        p.encodeRevisions(),
 			Idle:             p.idleTimeout.encodeLapse(),
 			Inactivity:       p.inactivityTimeout.encodeLapse(),

@@ -228,6 +228,7 @@ type PolicyState struct {
 	Idle             *Lapse                 `protobuf:"bytes,2,opt,name=idle,proto3" json:"idle,omitempty"` // absent = none
 	Inactivity       *Lapse                 `protobuf:"bytes,3,opt,name=inactivity,proto3" json:"inactivity,omitempty"`
 	LatestCreationMs int64                  `protobuf:"varint,4,opt,name=latest_creation_ms,json=latestCreationMs,proto3" json:"latest_creation_ms,omitempty"`
+	Index            uint32                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"` // in the table of policies, whose order decides ties between them
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -286,6 +287,13 @@ func (x *PolicyState) GetInactivity() *Lapse {
 func (x *PolicyState) GetLatestCreationMs() int64 {
 	if x != nil {
 		return x.LatestCreationMs
+	}
+	return 0
+}
+
+func (x *PolicyState) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
 	}
 	return 0
 }
@@ -887,14 +895,15 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x0ewall_offset_ms\x18\x12 \x01(\x12R\fwallOffsetMs\x12\x1f\n" +
 	"\vstore_bytes\x18\x13 \x01(\x03R\n" +
 	"storeBytes\x12(\n" +
-	"\x10declared_key_ids\x18\x1e \x01(\fR\x0edeclaredKeyIds\"\xe5\x01\n" +
+	"\x10declared_key_ids\x18\x1e \x01(\fR\x0edeclaredKeyIds\"\xfb\x01\n" +
 	"\vPolicyState\x12@\n" +
 	"\trevisions\x18\x01 \x01(\v2\".hydrastore.fsm.v1.StoredRevisionsR\trevisions\x12,\n" +
 	"\x04idle\x18\x02 \x01(\v2\x18.hydrastore.fsm.v1.LapseR\x04idle\x128\n" +
 	"\n" +
 	"inactivity\x18\x03 \x01(\v2\x18.hydrastore.fsm.v1.LapseR\n" +
 	"inactivity\x12,\n" +
-	"\x12latest_creation_ms\x18\x04 \x01(\x03R\x10latestCreationMs\";\n" +
+	"\x12latest_creation_ms\x18\x04 \x01(\x03R\x10latestCreationMs\x12\x14\n" +
+	"\x05index\x18\x05 \x01(\rR\x05index\";\n" +
 	"\x05Lapse\x12\x19\n" +
 	"\buntil_ms\x18\x01 \x01(\x03R\auntilMs\x12\x17\n" +
 	"\aspan_ms\x18\x02 \x01(\x03R\x06spanMs\"\xca\x01\n" +
