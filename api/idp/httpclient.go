@@ -71,6 +71,8 @@ func (t boundedTransport) fetch(r *http.Request) (b bufferedResponse) {
 	if !isHTTPSOrLoopback(r.URL) {
 		return bufferedResponse{err: fmt.Errorf("%s was not fetched, because it is not protected by TLS", r.URL.Redacted())}
 	}
+	slot := decodingSlotOf(r.Context())
+	slot.release()
 	response, err := t.Transport.RoundTrip(r)
 	if err != nil {
 		return bufferedResponse{err: err}
@@ -83,6 +85,9 @@ func (t boundedTransport) fetch(r *http.Request) (b bufferedResponse) {
 	}
 	if b.err == nil && b.status >= http.StatusInternalServerError {
 		b.err = &serverError{url: r.URL.Redacted(), status: b.status}
+	}
+	if b.err == nil {
+		b.err = slot.acquireFor(len(b.body))
 	}
 	return b
 }

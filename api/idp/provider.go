@@ -44,6 +44,7 @@ type provider struct {
 	uncached    *http.Client // for requests that carry credentials. Their contexts need a deadline
 	redemptions *redemptionQueue
 	throttle    *redemptionThrottle
+	decodings   *fairqueue.Semaphore // see decodingSlot
 	revocations *fairqueue.Semaphore // by user
 	warnings    loglimit.Limiter
 
@@ -93,6 +94,7 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	return &provider{
 		issuer: issuer, config: c, documents: documents, cached: cached, transport: transport,
 		redemptions: newRedemptionQueue(), throttle: newRedemptionThrottle(),
+		decodings:   fairqueue.NewProcessorSemaphore("large responses of the identity provider"),
 		revocations: fairqueue.NewSemaphore(maxRevocations, "revocations of tokens"),
 		uncached: &http.Client{
 			Transport:     transport,

@@ -69,6 +69,16 @@ func (q *redemptionQueue) sourceOf(client netip.Addr) string {
 	return "subnet " + clientnet.Subnet(client).String()
 }
 
+// ownerOf names the user who was the last to log in from a client's network, and otherwise the client's subnet.
+func (q *redemptionQueue) ownerOf(client netip.Addr) string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if subject, known := q.lastSubjects.Peek(clientnet.Network(client)); known {
+		return "user " + subject
+	}
+	return "subnet " + clientnet.Subnet(client).String()
+}
+
 // beginRequest counts a pending request and returns its flow.
 func (q *redemptionQueue) beginRequest(client netip.Addr) (flow string) {
 	q.mu.Lock()

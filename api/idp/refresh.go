@@ -19,6 +19,10 @@ var errTokenLost = errors.New("the refresh token was lost with an earlier respon
 // refresh uses the refresh token, and returns the user's current profile. It updates t, even if it fails. The error is
 // errRefused only if the provider refuses the user.
 func (c *Client) refresh(ctx context.Context, metadata *oidc.Provider, t *sessionTokens) (profile, error) {
+	// The wait has no deadline, because the response may hold the only valid refresh token.
+	slot := &decodingSlot{slots: c.provider.decodings, waiting: ctx, owner: "revalidations"}
+	defer slot.release()
+	ctx = slot.attachTo(ctx)
 	response, err := c.useRefreshToken(ctx, metadata, t)
 	if err != nil {
 		return profile{}, err

@@ -23,6 +23,7 @@ func (p *provider) verifyToken(
 	arrival := p.config.Now()
 	token, err := metadata.Verifier(config).Verify(ctx, raw)
 	if err != nil {
+		decodingSlotOf(ctx).release() // before the wait for newer keys
 		if wait, isStale := p.documents.staleFor(ctx, keysURL(metadata), arrival); isStale {
 			if err := awaitTurnAfter(ctx, wait); err != nil {
 				return nil, nil, err
