@@ -57,5 +57,6 @@ func maskAddr(a netip.Addr, bits6, bits4 int) netip.Addr {
 		bits = bits4
 	}
 	p, _ := a.Prefix(bits) // bits never exceeds the address length
-	return p.Addr()
+	// The neighbours of translatedIPv4 mask to its first address. Snapshots are valid only if masking is idempotent.
+	return unmap(p.Addr())
 }

@@ -52,3 +52,14 @@ func TestAllocation(t *testing.T) {
 		}
 	}
 }
+
+func TestMasks_AreIdempotent(t *testing.T) {
+	t.Parallel()
+	for _, address := range []string{"192.0.2.7", "::1", "::ffff:192.0.2.7", "64:ff9b::192.0.2.7", "64:ff9b::1:0:0"} {
+		for _, mask := range []func(netip.Addr) netip.Addr{clientnet.Network, clientnet.Subnet, clientnet.Allocation} {
+			if once := mask(netip.MustParseAddr(address)); mask(once) != once {
+				t.Errorf("%s: got %s, and then %s", address, once, mask(once))
+			}
+		}
+	}
+}
