@@ -112,9 +112,12 @@ func (s *state) uncountRevoked(slot userSlot, permanent bool, exempt uint64) {
 	*root = 0
 	survivor := s.sessions.order.Find(exempt)
 	s.sessions.subtractUserFromNodeCounts(slot, permanent, survivor)
-	if survivor != 0 {
-		*root = treap.insert(0, survivor)
-		take(s.policies.at(s.sessions.at(survivor).policy), -1)
+	if survivor == 0 {
+		return
+	}
+	*root = treap.insert(0, survivor)
+	if r := s.sessions.at(survivor); !r.isDelegated() { // limits do not count delegated sessions
+		take(s.policies.at(r.policy), -1)
 	}
 }
 

@@ -192,3 +192,15 @@ func TestDelegated_RevocationFreesNoCapacity(t *testing.T) {
 		wantAlive(t, l, "after both", "12")
 	}
 }
+
+func TestDelegated_ExemptFromRevocationTakesNoPlaceAtLimit(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	policy := timers("default", 60_000, 0, 0)
+	policy.MaxSessions, policy.OnLimit = ptr(uint32(1)), fsmpb.OnLimit_ON_LIMIT_REJECT
+	l.must(putPolicy(policy))
+	l.must(create(trustedLogin(1, "ann")))
+	l.must(delegate(delegation(1, 2)))
+	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(2)), Caller: system()}))
+	l.must(create(trustedLogin(3, "bob")))
+}

@@ -146,6 +146,9 @@ func (s *RevocationService) currentSessionID(ctx context.Context, p *access.Prin
 	if current.ID.IsZero() || current.User != user {
 		return nil, errExemptSessionOfOtherUser()
 	}
+	if !current.Parent.IsZero() {
+		return nil, session.Invalid("except", "a delegated session would end with its parent; use the user's own session")
+	}
 	return slices.Clone(current.ID[:]), nil
 }
 
