@@ -89,7 +89,7 @@ type policyScope struct {
 	countPermanent bool // include permanent sessions
 }
 
-func (p policyScope) policies() []*policy { return p.s.policies.byIndex[p.policy : p.policy+1] }
+func (p policyScope) policies() []*policy { return p.s.policies.byIndex[p.policy:][:1] }
 
 func (p policyScope) has(r *sessionRec) bool {
 	return r.policy == p.policy && (p.countPermanent || !r.isPermanent())

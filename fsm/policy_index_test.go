@@ -2,11 +2,13 @@ package fsm_test
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // withUnsortedPolicies returns a log in which ann has sessions under the policies zeta and alpha, which were created in
@@ -64,4 +66,20 @@ func TestRestore_KeepsOrderOfLostPolicies(t *testing.T) {
 		Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Policies: &fsmpb.NameList{Names: []string{"default"}}, Caller: system(),
 	}
 	wantSameAfterRestore(l, putUser(change), deletePolicyNamed("zeta"))
+}
+
+func TestLimit_OfPolicyWithLastIndex(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	var last *fsmpb.PutPolicy
+	for n := 1; n < contract.MaxPolicies; n++ {
+		last = timers(fmt.Sprint("policy", n), 60_000, 0, 0)
+		last.MaxSessions, last.OnLimit = ptr(uint32(1)), fsmpb.OnLimit_ON_LIMIT_REJECT
+		l.must(putPolicy(last))
+	}
+	for n, want := range []session.Code{codeOK, session.CodeSessionLimit} {
+		login := trustedLogin(n, "ann")
+		login.Policy = last.Name
+		l.wantCode(create(login), want)
+	}
 }
