@@ -47,7 +47,7 @@ func (us *userTable) changeMD5Login(u *userRec, c userChange) {
 	switch {
 	case !u.allowsMD5Login():
 		us.setVerifier(u, nil)
-	case len(c.verifier) > 0:
+	case len(c.verifier) > 0 && u.password != 0:
 		us.setVerifier(u, c.verifier)
 	}
 }
