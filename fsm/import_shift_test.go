@@ -12,6 +12,7 @@ import (
 func importWithEarlierClock(t *testing.T, from *log, behindMS int64) *log {
 	t.Helper()
 	into := newLog(t, fsm.Options{})
+	into.clock = from.clock
 	c := importFrom(into, from.m, backup.Options{Origin: "source", WallOffset: fsm.WallOffset(behindMS)})
 	into.must(c.FinishImportCommand())
 	return into

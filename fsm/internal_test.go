@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/hydrastore/hydrastore/session"
+import (
+	"fmt"
+
+	"github.com/hydrastore/hydrastore/session"
+)
 
 // SetFormatLevel lets the package's external tests lower the level, which no command can.
 func (m *Machine) SetFormatLevel(level uint32) { stateOf(m).level = level }
@@ -66,3 +70,19 @@ func (l observedLock) Unlock() {
 
 // RetainedBytes returns a number that grows by the memory that running snapshots retain.
 func (m *Machine) RetainedBytes() int64 { return stateOf(m).retainedBytes() }
+
+// Counters describes what Apply maintains step by step, and a restore counts from the records.
+func (m *Machine) Counters() string {
+	s, stats := stateOf(m), m.Stats()
+	ss, us := &s.sessions, &s.users
+	stats.FragmentedBytes = 0
+	text := fmt.Sprintf("%+v\n", stats)
+	text += fmt.Sprintln("bytes", m.MemoryBytes(), m.UserMemoryBytes(), m.ServiceBytes(), ss.renewalReserveBytes)
+	text += fmt.Sprintln("sessions", ss.n, ss.live, ss.revoked, ss.permanentRevoked, ss.delegated.Len(), ss.siteKeys.Len())
+	text += fmt.Sprintln("indexes", ss.identities.Len(), ss.revalidations.Len(), ss.rechecks.Len(), ss.claimExpiries.Len())
+	text += fmt.Sprintln("users", us.admins, us.enabledAdmins, us.enrolled.Len(), us.orphans.Len(), us.bySubject.Len())
+	for _, p := range s.policies.sorted() {
+		text += fmt.Sprintln(p.Name, p.users, p.live, p.livePermanent, p.permanent, p.idle.n, p.overridden.n, p.absolute.n)
+	}
+	return text
+}
