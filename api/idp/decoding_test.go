@@ -23,16 +23,18 @@ func (f *fixture) holdLargeDecodingSlot() (release func()) {
 func TestLogin_LargeResponsesWaitForOwnSlots(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.config.Timeout = 10 * time.Second
-	f.restart(func(*idp.LoginConfig) {})
 	release := f.holdLargeDecodingSlot()
 	f.setClaim("padding", strings.Repeat("x", 20_000))
 	f.browser().logIn()
-	f.setClaim("padding", strings.Repeat("x", 70_000))
-	f.want(f.browser().tryLogIn(sitePath), http.StatusServiceUnavailable, "")
 	release()
+	f.setClaim("padding", strings.Repeat("x", 70_000))
 	f.browser().logIn()
 	f.browser().logIn() // the first one has released the slot
+
+	f.config.Timeout = time.Second
+	f.restart(func(*idp.LoginConfig) {})
+	f.holdLargeDecodingSlot()
+	f.want(f.browser().tryLogIn(sitePath), http.StatusServiceUnavailable, "")
 }
 
 func TestRevalidation_ReleasesDecodingSlot(t *testing.T) {
@@ -42,7 +44,9 @@ func TestRevalidation_ReleasesDecodingSlot(t *testing.T) {
 	release()
 	f.setClaim("padding", strings.Repeat("x", 70_000))
 	f.browser().logIn()
-	f.revalidateAfter(interval)
+	if got := f.revalidateAfter(interval); got != 1 {
+		t.Errorf("got %d revalidations, want 1", got)
+	}
 	f.wantUnconfirmed(0)
 	f.browser().logIn()
 }

@@ -236,7 +236,7 @@ func (c *Client) redeemInTurn(ctx context.Context, a openAttempt, code string, f
 	if errors.Is(err, errProviderDown) {
 		p.throttle.refund(source)
 	}
-	if err != nil {
+	if err != nil { // also if the response got no slot, so that a flood of large ones is throttled
 		p.redemptions.countFailure(from)
 		return session.Login{}, c.reportRedemptionError(err)
 	}

@@ -27,7 +27,8 @@ const maxKnownNetworks = 1 << 14
 //  3. Unknown networks form one flow for each tier of their subnets' recent failures or pending requests, whichever is
 //     higher. A burst has not failed yet when it arrives, and that of a user never does.
 //
-// Within a flow, the sources (see sourceOf) take turns. It is safe for concurrent use.
+// Within a flow, allocations take turns, as do their subnets and their sources (see sourceOf). It is safe
+// for concurrent use.
 type redemptionQueue struct {
 	slots *fairqueue.Semaphore
 
@@ -48,7 +49,8 @@ func newRedemptionQueue() *redemptionQueue {
 // acquire waits for a slot, with the errors of fairqueue.Semaphore.Acquire. The caller must call release once.
 func (q *redemptionQueue) acquire(ctx context.Context, client netip.Addr) (release func(), err error) {
 	flow := q.beginRequest(client)
-	releaseSlot, err := q.slots.AcquireAsMember(ctx, flow, q.sourceOf(client))
+	path := []string{flow, clientnet.Allocation(client).String(), clientnet.Subnet(client).String(), q.sourceOf(client)}
+	releaseSlot, err := q.slots.AcquireAt(ctx, path)
 	if err != nil {
 		q.endRequest(client)
 		return nil, err

@@ -12,8 +12,7 @@ func TestRedemptionQueue_NetworksOfOneUserTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := newRedemptionQueue()
-		home, office := netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.2.0.1")
-		q.countLogin(home, "eve")
+		office := netip.MustParseAddr("10.2.0.1")
 		q.countLogin(office, "eve")
 		redeem := func(client netip.Addr) {
 			release, err := q.acquire(t.Context(), client)
@@ -24,7 +23,9 @@ func TestRedemptionQueue_NetworksOfOneUserTakeTurns(t *testing.T) {
 			time.Sleep(time.Second)
 			release()
 		}
-		for range 200 {
+		for i := range byte(200) {
+			home := netip.AddrFrom4([4]byte{10, 1, i % 100, i})
+			q.countLogin(home, "eve")
 			go redeem(home)
 		}
 		synctest.Wait()

@@ -28,6 +28,9 @@ func (p *provider) verifyToken(
 			if err := awaitTurnAfter(ctx, wait); err != nil {
 				return nil, nil, err
 			}
+			if err := decodingSlotOf(ctx).acquireFor(len(raw)); err != nil {
+				return nil, nil, err
+			}
 			// A new verifier cannot join a fetch that has begun before the expiry.
 			token, err = metadata.VerifierContext(oidc.ClientContext(ctx, p.cached), config).Verify(ctx, raw)
 		}
