@@ -113,8 +113,8 @@ func TestSnapshot_CountsLeavesOfScatteredEdits(t *testing.T) {
 	heap, counted := testutil.LiveHeapBytes(), a.m.RetainedBytes()
 	setFields(fields / 25)
 	heap, counted = testutil.LiveHeapBytes()-heap, a.m.RetainedBytes()-counted
-	if counted < heap {
-		t.Errorf("the snapshot retains %d bytes, of which %d are counted", heap, counted)
+	if counted < heap || counted > 8*heap {
+		t.Errorf("the snapshot retains %d bytes, and %d are counted", heap, counted)
 	}
 }
 

@@ -57,7 +57,8 @@ type txState struct {
 
 	operationState
 
-	encodedBytes int // of tx; 0 = not computed yet
+	encodedBytes int   // of tx; 0 = not computed yet
+	copiedBytes  int64 // the part of work that countOverwrittenElements has counted
 }
 
 // operationState describes the running operation.

@@ -101,7 +101,8 @@ func (o *overlay) countOverwrittenElements(k *txKey) {
 	}
 	retained := d.keys[k.hash]
 	if !k.wasCleared {
-		copiedBytes := int64(o.work) // copying a leaf costs more units than it has bytes
+		copiedBytes := min(retained, int64(o.work)-o.copiedBytes) // copying a leaf costs more units than it has bytes
+		o.copiedBytes += copiedBytes
 		retained = min(retained, int64(o.encodedBytes+o.memoryBytes)+copiedBytes)
 	}
 	d.keys[k.hash] -= retained
