@@ -99,8 +99,6 @@ func ErrRequestPartlyApplied(err error, done int, action string) error {
 	partial := *e
 	partial.Err = errors.Join(ErrPartlyApplied, e.Err)
 	partial.Code = session.CodeOutcomeUnknown
-	// These statements hold only for the last write.
-	cause := strings.NewReplacer("; nothing was changed", "", "; the request was not executed", "").Replace(e.Message)
-	partial.Message = action + ", then: " + strings.TrimSuffix(cause, advice) + advice
+	partial.Message = action + ", then a further write failed (" + strings.TrimSuffix(e.Message, advice) + ")" + advice
 	return &partial
 }
