@@ -699,7 +699,7 @@ paths:
         - $ref: "#/components/parameters/FilterPermanent"
         - name: except
           in: query
-          description: "`current` keeps the current session."
+          description: "`current` keeps the current session. It is invalid if that would end with its parent."
           schema: {type: string, enum: [current]}
       responses:
         "200": {$ref: "#/components/responses/RevokedResponse"}

@@ -22,6 +22,7 @@ func TestReplicas_AgreeOnMixedFeatures(t *testing.T) {
 			options := fsm.Options{RemovalsPerEntry: 1 + int(seed%4), Events: true, Self: firstNode}
 			l := newLog(t, options)
 			x, replica := newMixer(l, seed), fsm.New(options)
+			mostSessions := 0
 			for range 300 {
 				l.clock += x.Int64N(pick(x.history, []int64{1, 100, 1000, 1000, 10_000, 200_000}))
 				l.origin = pick(x.history, historyNodes)
@@ -38,6 +39,10 @@ func TestReplicas_AgreeOnMixedFeatures(t *testing.T) {
 				if x.chance(10) {
 					importWithEarlierClock(t, l, 5000).reinstall()
 				}
+				mostSessions = max(mostSessions, l.m.Stats().Sessions)
+			}
+			if mostSessions < 5 {
+				t.Errorf("the history had at most %d sessions at once, so most of its commands were rejected", mostSessions)
 			}
 		})
 	}

@@ -80,7 +80,7 @@ type NewUser struct {
 }
 
 // UserChange is a merge patch of a user; nil fields are unchanged. A new password revokes the user's sessions except
-// the caller's, and resets the user's login throttle.
+// the caller's API session, and resets the user's login throttle.
 type UserChange struct {
 	// Name renames the user, whose sessions stay valid. CodeExists: the name is taken.
 	Name     *string

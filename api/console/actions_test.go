@@ -142,7 +142,9 @@ func TestUsers_SetPassword(t *testing.T) {
 	input.Set("current_password", "wrong")
 	b.submit("/user?name=root", "Set password", input).want(t, http.StatusForbidden, "Current password: ")
 	input.Set("current_password", password)
-	b.submit("/user?name=root", "Set password", input).want(t, http.StatusSeeOther) // to the login page
+	if to := b.submit("/user?name=root", "Set password", input).Header.Get("Location"); !strings.Contains(to, loginPage) {
+		t.Errorf("after a change of the admin's own password: got a redirect to %q, want the login page", to)
+	}
 	h.wantLogin("root", next, "")
 }
 

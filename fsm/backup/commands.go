@@ -233,8 +233,8 @@ func (c *Importer) shiftTimestamps(s *fsmpb.StoredSession) {
 	}
 }
 
-// shift adds byMS to timestamps, except to 0 (none) and from fsm.MaxClockMS on (never). The results stay in the valid
-// range, because one invalid record fails the restore after the cluster has dropped its state.
+// shift adds byMS to timestamps. It leaves 0 (none) and values from fsm.MaxClockMS (never) unchanged. The results stay
+// in the valid range, because one invalid record fails the restore after the cluster has dropped its state.
 func shift(byMS int64, timestampsMS ...*int64) {
 	for _, ms := range timestampsMS {
 		if *ms != 0 && *ms < fsm.MaxClockMS {

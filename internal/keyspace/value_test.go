@@ -147,9 +147,8 @@ func TestValue_SizeEstimatesHeapAfterRemovals(t *testing.T) {
 			s.must(t, "DEL k")
 		}
 		ratio := float64(estimate) / float64(heapBytes()-before)
-		t.Logf("%.20s: Size %d is %.2f of the heap", c.remove, values[0].Size(), ratio)
-		if ratio < 0.85 {
-			t.Fail()
+		if size := values[0].Size(); ratio < 0.85 {
+			t.Errorf("%.20s: Size %d is %.2f of the heap, want at least 0.85", c.remove, size, ratio)
 		}
 	}
 }

@@ -226,7 +226,7 @@ func (m *Manager) checkFitsMemory(stateBytes int64) error {
 	case node.Bytes == 0: // no node has reported its memory
 	case stateBytes > node.Bytes:
 		return session.Invalid("body", "the backup's data takes %s, but a node has only %s of memory; give the nodes "+
-			"more (limits.memory), or restore with --sessions drop",
+			"more (limits.memory)",
 			humanize.IBytes(uint64(stateBytes)), humanize.IBytes(uint64(node.Bytes)))
 	case stateBytes > node.BudgetBytes():
 		m.config.Logger.Warn("the backup exceeds the memory budget, so logins can fail after the restore; "+node.Advice(),

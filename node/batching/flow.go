@@ -50,7 +50,7 @@ func (f Flow) Share() Flow {
 	if f.Subgroup == "" {
 		return f
 	}
-	return Flow{Group: f.Group + " under policy " + f.Subgroup}
+	return Flow{Group: f.Group + " in subgroup " + f.Subgroup}
 }
 
 // ClusterFlow returns the flow of the writes of the nodes and of operators.
