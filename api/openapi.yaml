@@ -830,8 +830,8 @@ paths:
       tags: [users]
       summary: Update a user
       description: |
-        Omitted members are unchanged. A new password revokes the user's sessions except the current one (permanent
-        sessions only with `revoke_permanent`) and, unless it is the caller's own, resets the user's login throttle.
+        Omitted members are unchanged. A new password revokes the user's sessions except the caller's API session
+        (permanent ones only with `revoke_permanent`) and, unless it is the caller's own, resets the login throttle.
         Disabling a user revokes all sessions. If the user has a session but is known only to a service or a directory,
         the request creates an account, so that the user can be disabled.
 

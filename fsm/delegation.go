@@ -106,8 +106,7 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent sessionSlot) *s
 		return errDelegatedRoleNotHeld()
 	case rec.isSiteKey(), c.Site != "" && (!isAtSite || rec.isPermanent()):
 		return contract.ErrOutsideAudience()
-	case len(s.sessions.delegated.Get(parent)) >= contract.MaxDelegatedSessions &&
-		(c.Site == "" || s.sessions.siteSessionToEvict(parent) == 0):
+	case len(s.sessions.delegated.Get(parent)) >= contract.MaxDelegatedSessions && !s.sessions.mayEvictFor(c, parent):
 		return errTooManyDelegatedSessions()
 	case s.sessions.n >= maxSessions:
 		return reject.ClusterLimit("sessions")

@@ -204,3 +204,22 @@ func TestDelegated_ExemptFromRevocationTakesNoPlaceAtLimit(t *testing.T) {
 	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(2)), Caller: system()}))
 	l.must(create(trustedLogin(3, "bob")))
 }
+
+func TestHandoff_EmbeddedOnesEndNoPendingCode(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(directoryLoginAtSite(1))
+	handoff := func(n int, embedded bool) *fsmpb.Command {
+		c := delegation(1, n)
+		c.Label, c.Site, c.Embedded = "", "shop.example", embedded
+		return delegate(c)
+	}
+	for n := range contract.MaxDelegatedSessions {
+		l.must(handoff(100+n, true))
+	}
+	l.must(handoff(2, false))
+	for n := range contract.MaxDelegatedSessions {
+		l.wantCode(handoff(200+n, true), session.CodeSessionLimit)
+	}
+	wantAlive(t, l, "after the embedded hand-offs", "12")
+}

@@ -192,7 +192,7 @@ func goldenSteps() []goldenStep {
 	browser.Audience = "site:login.example.com"
 	issueCode := func(code int) *fsmpb.Command {
 		c := delegation(95, code)
-		c.Label, c.Site = "", "wiki.example.com"
+		c.Label, c.Site, c.Embedded = "", "wiki.example.com", true
 		return delegate(c)
 	}
 	redeemCode := func(code, key int) *fsmpb.Command {

@@ -43,6 +43,16 @@ func (ss *sessionTable) siteSessionToEvict(parent sessionSlot) sessionSlot {
 	return 0
 }
 
+// mayEvictFor reports whether a delegation may replace siteSessionToEvict. A page can embed any number of hand-offs,
+// and must not thereby end the one with which its visitor opens another site.
+func (ss *sessionTable) mayEvictFor(c *fsmpb.DelegateSession, parent sessionSlot) bool {
+	victim := ss.siteSessionToEvict(parent)
+	if c.Site == "" || victim == 0 {
+		return false
+	}
+	return !c.Embedded || !ss.awaitsSiteCode(ss.at(victim))
+}
+
 func (s *state) redeemSiteCode(c *fsmpb.RedeemSiteCode, r *fsmpb.Result) *session.Error {
 	err := cmp.Or(
 		check.KeyHash("code_hash", c.CodeHash),

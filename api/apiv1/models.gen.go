@@ -2125,7 +2125,7 @@ type RevokeUserSessionsParams struct {
 	// Permanent Select permanent sessions instead of the others.
 	Permanent FilterPermanent `form:"permanent,omitempty" json:"permanent,omitempty,omitzero"`
 
-	// Except `current` keeps the current session.
+	// Except `current` keeps the current session. It is invalid if that would end with its parent.
 	Except RevokeUserSessionsParamsExcept `form:"except,omitempty" json:"except,omitempty,omitzero"`
 }
 

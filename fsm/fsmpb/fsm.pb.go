@@ -2709,6 +2709,7 @@ type DelegateSession struct {
 	// hand-off code, and the session expires after a minute unless the code is redeemed. If the parent has 64 delegated
 	// sessions, a site session among them ends. forbidden unless the parent has the audience of a site.
 	Site          string `protobuf:"bytes,11,opt,name=site,proto3" json:"site,omitempty"`
+	Embedded      bool   `protobuf:"varint,12,opt,name=embedded,proto3" json:"embedded,omitempty"` // with site: a page has embedded the hand-off, so it ends no session that awaits its code
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2818,6 +2819,13 @@ func (x *DelegateSession) GetSite() string {
 		return x.Site
 	}
 	return ""
+}
+
+func (x *DelegateSession) GetEmbedded() bool {
+	if x != nil {
+		return x.Embedded
+	}
+	return false
 }
 
 // CreateSiteKey creates a permanent session of the caller's user, with the audience session.SiteKeyAudience. forbidden
@@ -11066,7 +11074,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\rsecond_factor\x18\xba\x01 \x01(\bR\fsecondFactor\x12\x1b\n" +
 	"\baudience\x18\xc8\x01 \x01(\tR\baudienceB\n" +
 	"\n" +
-	"\b_idle_ms\"\xeb\x02\n" +
+	"\b_idle_ms\"\x87\x03\n" +
 	"\x0fDelegateSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x121\n" +
@@ -11081,7 +11089,8 @@ const file_fsm_proto_rawDesc = "" +
 	"user_agent\x18\t \x01(\tR\tuserAgent\x12-\n" +
 	"\x05roles\x18\n" +
 	" \x03(\x0e2\x17.hydrastore.fsm.v1.RoleR\x05roles\x12\x12\n" +
-	"\x04site\x18\v \x01(\tR\x04siteB\n" +
+	"\x04site\x18\v \x01(\tR\x04site\x12\x1a\n" +
+	"\bembedded\x18\f \x01(\bR\bembeddedB\n" +
 	"\n" +
 	"\b_idle_ms\"\x97\x01\n" +
 	"\rCreateSiteKey\x121\n" +

@@ -15,7 +15,7 @@ import (
 // IssueSiteCode returns a code that gives one browser a site session, whose parent is the caller's session at the login
 // host. The code is valid once, for contract.SiteCodeLifetime. The caller must have verified that the site is
 // registered. Errors: those of Check, CodeForbidden (the session is delegated, permanent or bound to a device),
-// CodeThrottled (the user requests new keys too often).
+// CodeThrottled (the user requests new keys too often), CodeSessionLimit (no delegated session can make room).
 func (s *DelegationService) IssueSiteCode(
 	ctx context.Context, c contract.Call, h contract.SiteHandoff,
 ) (code string, err error) {
@@ -45,7 +45,7 @@ func (s *DelegationService) IssueSiteCode(
 	_, err = s.core.Write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{
 		DelegateSession: &fsmpb.DelegateSession{
 			KeyHash: parent[:], Address: core.EncodeAddress(c.Address), Validated: true, NewKeyHash: hash[:], Id: id[:],
-			Site: h.Site, UserAgent: contract.TruncateUserAgent(c.UserAgent),
+			Site: h.Site, Embedded: h.Embedded, UserAgent: contract.TruncateUserAgent(c.UserAgent),
 		},
 	}})
 	if err != nil {
