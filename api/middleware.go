@@ -76,7 +76,7 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 			c.SetRequest(r.WithContext(rt.withTurns(r.Context(), rt.checkTurns, r)))
 		}
 	case !isProbe(c.Path()):
-		ctx, slot := contract.WithRequestSlot(r.Context(), requestKind(r.Method))
+		ctx, slot := contract.WithRequestSlot(r.Context(), requestKind(r))
 		defer slot.Release()
 		c.Response().Before(slot.EndEncoding)
 		c.SetRequest(r.WithContext(rt.withTurns(ctx, rt.turns, r)))
@@ -92,12 +92,16 @@ func (rt *router) serveRequest(c echo.Context, next echo.HandlerFunc) session.Co
 	return code
 }
 
-// requestKind returns the kind of request slot for a method. HEAD does the work of GET.
-func requestKind(method string) string {
-	if method == http.MethodHead {
-		return http.MethodGet
+// requestKind returns the kind of a request's slot. HEAD does the work of GET. A page can embed any number of these,
+// which must not hold up its visitor's navigations.
+func requestKind(r *http.Request) string {
+	switch {
+	case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		return r.Method
+	case protocol.IsEmbedded(r.Header):
+		return "embedded"
 	}
-	return method
+	return http.MethodGet
 }
 
 // isCheck reports whether a request only checks a session. Checks are cheap, and one page view can cause many at once.

@@ -80,7 +80,9 @@ func (p *pageHandler) handoffQuery(address string) (url.Values, bool) {
 // issueCode handles GET handoff at the login host. Any page can make a browser send this request, but the code only
 // ever goes to a registered origin, in that same browser.
 func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
-	h := contract.SiteHandoff{Site: query.Get("site"), Challenge: query.Get("challenge"), Embedded: isEmbedded(r)}
+	h := contract.SiteHandoff{
+		Site: query.Get("site"), Challenge: query.Get("challenge"), Embedded: protocol.IsEmbedded(r.Header),
+	}
 	origin := p.sites.originOf(session.SiteAudience(h.Site))
 	if origin == "" || !p.sites.isLoginHost(r) || len(h.Challenge) != len(contract.SiteChallenge("")) {
 		return protocol.Response{}, errUnknownSite()
@@ -104,12 +106,6 @@ func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query 
 		return protocol.Response{}, err
 	}
 	return redirect(pageHandoff, p.paths.Login+"?"+protocol.CompactQuery(login.Encode())), nil
-}
-
-// isEmbedded reports whether a browser has marked r as anything but the navigation of a window (W3C Fetch Metadata).
-func isEmbedded(r *protocol.Request) bool {
-	destination := r.Header.Get("Sec-Fetch-Dest")
-	return destination != "" && destination != "document"
 }
 
 // redeemCode handles GET redeem at a site.

@@ -1,6 +1,7 @@
 package pages_test
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/http/cookiejar"
@@ -237,6 +238,27 @@ func TestHandoff_EmbeddedOnesLeaveKeyRateToNavigations(t *testing.T) {
 		if got := statusAs(destination); got != want {
 			t.Errorf("as %s: got %d, want %d", destination, got, want)
 		}
+	}
+}
+
+func TestRequestSlots_OfEmbeddedRequestsAreSeparate(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t, "").browser()
+	b.logIn("ada")
+	kinds := map[string]bool{}
+	b.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
+		return contract.TakeRequestSlot(ctx, func(kind string) (func(), error) {
+			kinds[kind] = true
+			return func() {}, nil
+		})
+	})
+	for _, destination := range []string{"document", "image", "iframe"} {
+		r := httptest.NewRequest(http.MethodGet, devicesPage, nil)
+		r.Header.Set("Sec-Fetch-Dest", destination)
+		b.do(r).want(t, http.StatusOK)
+	}
+	if len(kinds) != 2 {
+		t.Errorf("got the kinds of slots %v, want one for navigations and one for the rest", kinds)
 	}
 }
 

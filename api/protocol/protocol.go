@@ -180,3 +180,10 @@ const ConsoleCookie = "__Host-hydrastore-console"
 
 // HandoffCookie is the name of the cookie that binds a hand-off from the login host to the browser that began it.
 const HandoffCookie = "__Host-hydrastore-handoff"
+
+// IsEmbedded reports whether a browser has marked a request as anything but the navigation of a window (W3C Fetch
+// Metadata).
+func IsEmbedded(h http.Header) bool {
+	destination := h.Get("Sec-Fetch-Dest")
+	return destination != "" && destination != "document"
+}
