@@ -25,6 +25,7 @@ type overlay struct {
 	t             *Table
 	app           *Application
 	now           int64 // Unix milliseconds
+	wallOffsetMS  int64 // a copy, because commands can run without the state's lock
 	maxValueBytes int
 	maxWork       keyspace.Work // of each transaction
 	decodedBytes  int           // of the session values that it has loaded
@@ -126,7 +127,9 @@ func (t *Table) newOverlay(a *Application, nowMS int64, maxValueBytes uint32) *o
 	if maxValueBytes == 0 || maxValueBytes > contract.MaxApplicationValueBytes {
 		maxValueBytes = contract.MaxApplicationValueBytes
 	}
-	return &overlay{t: t, app: a, now: nowMS, maxValueBytes: int(maxValueBytes), maxWork: MaxWork}
+	return &overlay{
+		t: t, app: a, now: nowMS, wallOffsetMS: int64(t.env.WallOffset), maxValueBytes: int(maxValueBytes), maxWork: MaxWork,
+	}
 }
 
 // newView returns an overlay for reading keys outside of a client's transaction.
@@ -217,7 +220,7 @@ func (o *overlay) writesData() bool {
 func (o *overlay) Now() int64 { return o.now }
 
 // WallOffset implements keyspace.Tx.
-func (o *overlay) WallOffset() int64 { return int64(o.t.env.WallOffset) }
+func (o *overlay) WallOffset() int64 { return o.wallOffsetMS }
 
 func (o *overlay) random() *rand.ChaCha8 {
 	if o.entropy == nil {
