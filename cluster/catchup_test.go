@@ -149,7 +149,7 @@ func newAbsentFollower(t *testing.T) absentFollower {
 	for _, n := range nodes {
 		n.kill()
 		n.raft = held
-		n.cfg.TrailingBytes = 4 << 10 // the minimum of 64 entries, and some hundreds for a catch-up
+		n.cfg.TrailingBytes = 256 // the minimum of 64 entries, and some hundreds for a catch-up
 		n.reopen()
 		n.start()
 	}
