@@ -75,6 +75,9 @@ func TestCall(t *testing.T) {
 			if len(payload) == 0 {
 				return nil, link.NewCallError("empty", "say something")
 			}
+			if string(payload) == "much" {
+				return make([]byte, 17<<20), nil
+			}
 			return append([]byte(from.NodeID+" says "), payload...), nil
 		})
 		n.start()
@@ -88,6 +91,9 @@ func TestCall(t *testing.T) {
 	if _, err := nodes[0].Call(t.Context(), nodes[1].NodeID(), "echo", nil); !errors.As(err, &coded) ||
 		coded.Code != "empty" {
 		t.Errorf("rejected call: %v", err)
+	}
+	if _, err := nodes[0].Call(t.Context(), nodes[1].NodeID(), "echo", []byte("much")); !cluster.IsReplyTooLarge(err) {
+		t.Errorf("call with a response of 17 MiB: %v, want one that is too large", err)
 	}
 	if _, err := nodes[0].Call(t.Context(), "unknown", "echo", nil); !errors.Is(err, cluster.ErrUnknownNode) {
 		t.Errorf("call to an unknown node: %v, want ErrUnknownNode", err)

@@ -102,6 +102,12 @@ func toRPCError(err error) error {
 	return err
 }
 
+// IsReplyTooLarge reports whether the handler of a Call has run, but its response does not fit into a message.
+func IsReplyTooLarge(err error) bool {
+	e, fromPeer := errors.AsType[*link.CallError](err)
+	return fromPeer && e.Code == link.CodeReplyTooLarge
+}
+
 // fromRPCError converts a peer's RPC error back to an *Error. A call that was interrupted after it was sent is
 // ErrOutcomeUnknown. A call that was not executed keeps its link error, so that it can be retried.
 func fromRPCError(err error) error {

@@ -126,6 +126,11 @@ func (t *batchAttemptTracker) Established(epoch uint64)             { t.onNewEpo
 func (t *batchAttemptTracker) Restored()                            { t.onRestore() }
 func (t *batchAttemptTracker) PendingBefore(number uint64) []uint64 { return t.pendingBefore(number) }
 
+// RequireLocalResults exposes requireLocalResults.
+func (t *batchAttemptTracker) RequireLocalResults(number uint64) {
+	t.requireLocalResults(t.waiting[number])
+}
+
 // Pacer exposes the pacing of removals.
 type Pacer = removalPacer
 

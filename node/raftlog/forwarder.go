@@ -73,6 +73,8 @@ func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Lea
 	uncertain := false
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		switch f.submit(lead, a, request) {
+		case statusResultsTooLarge:
+			return f.awaitLocalResults(a)
 		case statusUnknown:
 			uncertain = true // the batch may be in the log; only the log or the same leader can now tell
 		case statusUnsent, statusRejected:
@@ -92,13 +94,25 @@ func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Lea
 	}
 }
 
+// awaitLocalResults waits until this node has applied a committed batch. A retry would get no results either.
+func (f *batchForwarder) awaitLocalResults(a *batchSubmitAttempt) batchAttemptOutcome {
+	f.tracker.requireLocalResults(a)
+	select {
+	case <-a.pending.Done():
+	case <-f.log.stopped:
+		f.tracker.fail(a, contract.ErrOutcomeUnknown())
+	}
+	return a.outcome
+}
+
 type batchSubmitStatus int
 
 const (
-	statusUnsent   batchSubmitStatus = iota // it did not reach the leader
-	statusRejected                          // this request did not append the batch
-	statusUnknown                           // it may be in the log
-	statusApplied                           // the commands have completed
+	statusUnsent          batchSubmitStatus = iota // it did not reach the leader
+	statusRejected                                 // this request did not append the batch
+	statusUnknown                                  // it may be in the log
+	statusApplied                                  // the commands have completed
+	statusResultsTooLarge                          // it is applied, but the leader cannot send its results
 )
 
 // submit sends a to the leader once.
@@ -119,6 +133,8 @@ func (f *batchForwarder) submit(
 	switch {
 	case errors.Is(err, cluster.ErrUnreachable), errors.Is(err, cluster.ErrUnknownNode):
 		return statusUnsent
+	case cluster.IsReplyTooLarge(err):
+		return statusResultsTooLarge
 	case err != nil:
 		return statusUnknown
 	}

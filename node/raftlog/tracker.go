@@ -10,15 +10,16 @@ import (
 )
 
 // batchSubmitAttempt is one submission of a batch, with one sequence number and to the leader of one Raft term (epoch).
-// Only unverifiable and outcome change.
+// Only unverifiable, needsLocalResults and outcome change.
 type batchSubmitAttempt struct {
 	number   uint64
 	epoch    uint64
 	group    string // see batching.Batch.Group
 	commands batching.Commands
 
-	unverifiable bool                // a snapshot skipped log entries that may have held this batch
-	outcome      batchAttemptOutcome // set before pending is canceled, once
+	unverifiable      bool                // a snapshot skipped log entries that may have held this batch
+	needsLocalResults bool                // the leader cannot send them
+	outcome           batchAttemptOutcome // set before pending is canceled, once
 
 	pending    context.Context // canceled when the outcome is known
 	endPending context.CancelFunc
@@ -133,8 +134,7 @@ func (t *batchAttemptTracker) onNewEpoch(epoch uint64) {
 		switch {
 		case a.epoch >= epoch:
 		case a.unverifiable:
-			t.setOutcomeLocked(a, outcomeCompleted)
-			a.commands.Fail(contract.ErrOutcomeUnknown())
+			t.giveUpLocked(a)
 		default:
 			t.setOutcomeLocked(a, outcomeNoEffect)
 		}
@@ -147,5 +147,26 @@ func (t *batchAttemptTracker) onRestore() {
 	defer t.mu.Unlock()
 	for _, a := range t.waiting {
 		a.unverifiable = true
+		if a.needsLocalResults {
+			t.giveUpLocked(a)
+		}
+	}
+}
+
+// requireLocalResults records that only this node's own log can complete a. If a snapshot skips entries, a then fails,
+// or it would hold up its group until the next election.
+func (t *batchAttemptTracker) requireLocalResults(a *batchSubmitAttempt) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a.needsLocalResults = true
+	if a.unverifiable {
+		t.giveUpLocked(a)
+	}
+}
+
+// giveUpLocked completes a pending attempt with an unknown outcome.
+func (t *batchAttemptTracker) giveUpLocked(a *batchSubmitAttempt) {
+	if _, first := t.setOutcomeLocked(a, outcomeCompleted); first {
+		a.commands.Fail(contract.ErrOutcomeUnknown())
 	}
 }

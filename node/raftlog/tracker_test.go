@@ -92,6 +92,28 @@ func TestTracker_OutcomeUnknownAfterSnapshot(t *testing.T) {
 	}
 }
 
+func TestTracker_SnapshotEndsWaitForLocalResults(t *testing.T) {
+	t.Parallel()
+	for _, snapshotComesFirst := range []bool{false, true} {
+		tr := raftlog.NewTracker()
+		b, outcome := oneCommand(t)
+		number, _ := tr.Begin(b, 1)
+		steps := []func(){func() { tr.RequireLocalResults(number) }, tr.Restored}
+		if snapshotComesFirst {
+			slices.Reverse(steps)
+		}
+		for i, step := range steps {
+			step()
+			if got, want := len(tr.PendingBefore(number+1)), 1-i; got != want {
+				t.Fatalf("snapshot first: %v, step %d: got %d pending attempts, want %d", snapshotComesFirst, i, got, want)
+			}
+		}
+		if _, err := outcome(); session.CodeOf(err) != session.CodeOutcomeUnknown {
+			t.Errorf("got %v, want outcome_unknown", err)
+		}
+	}
+}
+
 func TestTracker_PendingBefore(t *testing.T) {
 	t.Parallel()
 	tr := raftlog.NewTracker()
