@@ -206,7 +206,8 @@ func (x *mixer) valueFor(f protoreflect.FieldDescriptor, old any) any {
 	case bool:
 		return !old || x.chance(90)
 	case protoreflect.EnumNumber:
-		if values := f.Enum().Values(); x.chance(30) {
+		if x.chance(30) {
+			values := f.Enum().Values()
 			return values.Get(x.IntN(values.Len())).Number()
 		}
 	case int64:

@@ -147,8 +147,9 @@ func TestValue_SizeEstimatesHeapAfterRemovals(t *testing.T) {
 			s.must(t, "DEL k")
 		}
 		ratio := float64(estimate) / float64(heapBytes()-before)
-		if size := values[0].Size(); ratio < 0.85 {
-			t.Errorf("%.20s: Size %d is %.2f of the heap, want at least 0.85", c.remove, size, ratio)
+		runtime.KeepAlive(values)
+		if ratio < 0.85 {
+			t.Errorf("%.20s: Size %d is %.2f of the heap, want at least 0.85", c.remove, values[0].Size(), ratio)
 		}
 	}
 }
