@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log"
 	"net"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 
@@ -21,17 +23,20 @@ const (
 	maxStreamBytes      = 1 << 20
 )
 
-// streamLimitingTransport is memberlist's transport with limits on inbound streams.
-type streamLimitingTransport struct {
+// guardedTransport is memberlist's transport with limits on streams, and with the checks of format.go.
+type guardedTransport struct {
 	*memberlist.NetTransport
+	label   string
+	logger  *log.Logger
 	limits  *connlimit.Limiter
-	bounded chan net.Conn
+	streams chan net.Conn
+	packets chan *memberlist.Packet
 	done    chan struct{}
 	work    sync.WaitGroup
 }
 
 // listen binds the sockets. For port 0 it picks a free port and stores it in mc.
-func listen(ctx context.Context, mc *memberlist.Config) (*streamLimitingTransport, error) {
+func listen(ctx context.Context, mc *memberlist.Config) (*guardedTransport, error) {
 	inner, err := bind(ctx, mc)
 	if err != nil {
 		return nil, err
@@ -40,11 +45,13 @@ func listen(ctx context.Context, mc *memberlist.Config) (*streamLimitingTranspor
 		mc.BindPort = inner.GetAutoBindPort()
 		mc.AdvertisePort = mc.BindPort
 	}
-	t := &streamLimitingTransport{
-		NetTransport: inner, bounded: make(chan net.Conn), done: make(chan struct{}),
+	t := &guardedTransport{
+		NetTransport: inner, label: mc.Label, logger: mc.Logger,
+		streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), done: make(chan struct{}),
 		limits: connlimit.New(connlimit.Limits{Total: maxStreams, PerSubnet: maxStreamsPerSubnet}),
 	}
 	t.work.Go(t.forwardInboundStreams)
+	t.work.Go(t.forwardPackets)
 	return t, nil
 }
 
@@ -86,10 +93,10 @@ func checkBindable(ctx context.Context, address string) error {
 }
 
 // StreamCh implements memberlist.Transport.
-func (t *streamLimitingTransport) StreamCh() <-chan net.Conn { return t.bounded }
+func (t *guardedTransport) StreamCh() <-chan net.Conn { return t.streams }
 
 // forwardInboundStreams forwards inbound streams, with limits applied, until Shutdown.
-func (t *streamLimitingTransport) forwardInboundStreams() {
+func (t *guardedTransport) forwardInboundStreams() {
 	for {
 		select {
 		case raw := <-t.NetTransport.StreamCh():
@@ -98,7 +105,7 @@ func (t *streamLimitingTransport) forwardInboundStreams() {
 				continue
 			}
 			select {
-			case t.bounded <- &readLimitedConn{Conn: conn, left: maxStreamBytes}:
+			case t.streams <- guardStream(conn, t.label):
 			case <-t.done:
 				_ = conn.Close()
 				return
@@ -109,9 +116,51 @@ func (t *streamLimitingTransport) forwardInboundStreams() {
 	}
 }
 
+// PacketCh implements memberlist.Transport.
+func (t *guardedTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
+
+// forwardPackets forwards the packets that pass checkPacketFormat, until Shutdown.
+func (t *guardedTransport) forwardPackets() {
+	for {
+		select {
+		case packet := <-t.NetTransport.PacketCh():
+			if err := checkPacketFormat(packet.Buf); err != nil {
+				t.logger.Printf("[ERR] memberlist: discarding packet: %v %s", err, memberlist.LogAddress(packet.From))
+				continue
+			}
+			select {
+			case t.packets <- packet:
+			case <-t.done:
+				return
+			}
+		case <-t.done:
+			return
+		}
+	}
+}
+
+// DialTimeout implements memberlist.Transport.
+func (t *guardedTransport) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
+	return t.DialAddressTimeout(memberlist.Address{Addr: address}, timeout)
+}
+
+// DialAddressTimeout implements memberlist.NodeAwareTransport. Any program may now have a former member's address.
+func (t *guardedTransport) DialAddressTimeout(address memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	conn, err := t.NetTransport.DialAddressTimeout(address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return guardStream(conn, ""), nil // a response has no label
+}
+
+// guardStream limits the size and checks the format of a stream that begins with label; "" = none.
+func guardStream(conn net.Conn, label string) net.Conn {
+	return newFormatCheckedConn(&readLimitedConn{Conn: conn, left: maxStreamBytes}, label)
+}
+
 // Shutdown implements memberlist.Transport.
-func (t *streamLimitingTransport) Shutdown() error {
-	err := t.NetTransport.Shutdown() // blocks until its last stream is received
+func (t *guardedTransport) Shutdown() error {
+	err := t.NetTransport.Shutdown() // blocks until its last stream and packet are received
 	close(t.done)
 	t.work.Wait()
 	return err
@@ -137,6 +186,6 @@ func (c *readLimitedConn) Read(b []byte) (int, error) {
 }
 
 var (
-	_ memberlist.NodeAwareTransport = (*streamLimitingTransport)(nil)
+	_ memberlist.NodeAwareTransport = (*guardedTransport)(nil)
 	_ io.Reader                     = (*readLimitedConn)(nil)
 )

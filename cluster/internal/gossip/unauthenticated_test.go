@@ -36,6 +36,7 @@ func TestTransport_LimitsStreamSize(t *testing.T) {
 	}
 	_ = conn.SetDeadline(time.Now().Add(waitLimit))
 	written, chunk := 0, make([]byte, 64<<10)
+	chunk[0] = 1 // the supported format, or the stream would end here
 	for written < announced-len(chunk) {
 		n, err := conn.Write(chunk)
 		written += n
