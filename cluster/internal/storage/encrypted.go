@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/hashicorp/raft"
 
@@ -51,7 +52,8 @@ type encryptedSnapshots struct {
 }
 
 func openSnapshotFiles(cfg Config) (encryptedSnapshots, error) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, cfg.SnapshotRetain, newHCLogAdapter(cfg.Logger))
+	const retainAll = math.MaxInt // see snapshotStore.removeOlderSnapshots
+	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, retainAll, newHCLogAdapter(cfg.Logger))
 	if err != nil {
 		return encryptedSnapshots{}, fmt.Errorf("open snapshots: %w", err)
 	}

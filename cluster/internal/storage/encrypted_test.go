@@ -2,9 +2,11 @@ package storage_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -119,5 +121,47 @@ func TestLog_RejectsAMovedEntry(t *testing.T) {
 	noError(t, raw.StoreLog(&entry), raw.Close())
 	if _, err := storage.Open(cfg); !errors.Is(err, encryption.ErrCorrupt) {
 		t.Errorf("got %v, want ErrCorrupt", err)
+	}
+}
+
+// snapshotFile returns the path of a file in the only snapshot of an index.
+func snapshotFile(t *testing.T, cfg storage.Config, index int, name string) string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(cfg.Dir, "snapshots", fmt.Sprintf("*-%d-*", index), name))
+	if err != nil || len(paths) != 1 {
+		t.Fatalf("%s of snapshot %d: got %v, %v", name, index, paths, err)
+	}
+	return paths[0]
+}
+
+func TestOpen_ReencryptionKeepsUnreadableSnapshot(t *testing.T) {
+	t.Parallel()
+	cfg := populated(t, storage.LogStoreBoltDB, encryption.None)
+	s := open(t, cfg)
+	noError(t, s.LogStore().DeleteRange(10, 25), s.Close())
+	path := snapshotFile(t, cfg, 30, "meta.json")
+	noError(t, os.Rename(path, path+".away"))
+	cfg = withKeys(t, cfg, encryption.NewKey(), encryption.None)
+	if _, err := storage.Open(cfg); !errors.Is(err, storage.ErrDamaged) {
+		t.Fatalf("got %v, want ErrDamaged", err)
+	}
+	noError(t, os.Rename(path+".away", path))
+	s = open(t, cfg)
+	defer closeStore(t, s)
+	if got := listed(t, s); !slices.Equal(got, []uint64{30, 20}) {
+		t.Errorf("got snapshots %v, want 30 and 20", got)
+	}
+}
+
+func TestOpen_ReencryptionOmitsDamagedSnapshotThatIsNotNeeded(t *testing.T) {
+	t.Parallel()
+	for damaged, want := range map[int]uint64{20: 30, 30: 20} {
+		cfg := populated(t, storage.LogStoreBoltDB, encryption.None)
+		noError(t, os.Truncate(snapshotFile(t, cfg, damaged, "state.bin"), 1))
+		s := open(t, withKeys(t, cfg, encryption.NewKey(), encryption.None))
+		if got := listed(t, s); !slices.Equal(got, []uint64{want}) {
+			t.Errorf("got snapshots %v, want only %d", got, want)
+		}
+		closeStore(t, s)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -86,11 +87,12 @@ func renameDurably(from, to string) error {
 }
 
 func reencrypt(cfg Config, staging string) (err error) {
-	from, err := openBackendStores(cfg)
+	source, err := openLockedDir(cfg) // checks for damage, which a copy would hide
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, from.Close()) }()
+	defer func() { err = errors.Join(err, source.Close()) }()
+	from := source.backends
 	target := cfg
 	target.Dir = staging + tmpSuffix
 	if err := prepareDir(target.Dir); err != nil {
@@ -101,7 +103,8 @@ func reencrypt(cfg Config, staging string) (err error) {
 		return err
 	}
 	err = errors.Join(copyLog(encryptedLog{to.log, cfg.Keys}, encryptedLog{from.log, cfg.Keys}),
-		copyTermAndVote(to.stable, from.stable), to.Close(), copySnapshots(target, cfg), writeEncryptionKeyID(target))
+		copyTermAndVote(to.stable, from.stable), to.Close(), copySnapshots(target, source.snapshots),
+		writeEncryptionKeyID(target))
 	if err != nil {
 		return err
 	}
@@ -163,21 +166,23 @@ func copyTermAndVote(to, from raft.StableStore) error {
 	return nil
 }
 
-func copySnapshots(target, source Config) error {
-	from, err := openSnapshotFiles(source)
+// copySnapshots copies the newest snapshot, and the older ones that are sound.
+func copySnapshots(target Config, from *snapshotStore) error {
+	names, err := from.storedSnapshots()
 	if err != nil {
 		return err
 	}
-	list, err := from.List()
-	if err != nil {
-		return fmt.Errorf("list snapshots: %w", err)
-	}
-	for i, meta := range list {
-		if i > 0 && meta.Index == list[i-1].Index {
-			continue // a duplicate could get the same name
+	// a duplicate could get the same name
+	names = slices.CompactFunc(names, func(a, b snapshotName) bool { return a.at == b.at })
+	for i, name := range names {
+		if i > 0 {
+			if err := from.verify(name); err != nil {
+				target.Logger.Warn("an older snapshot is damaged; omitting it; check the disk", "dir", from.dir, "error", err)
+				continue
+			}
 		}
-		if err := copySnapshot(target, from, meta.ID); err != nil {
-			return fmt.Errorf("copy snapshot %s: %w", meta.ID, err)
+		if err := copySnapshot(target, from.SnapshotStore, name.id); err != nil {
+			return fmt.Errorf("copy snapshot %s: %w", name.id, err)
 		}
 	}
 	return nil

@@ -116,11 +116,12 @@ func (s *snapshotSink) commitIfNewest() error {
 	if err := s.store.log.alignToSnapshot(s.at); err != nil {
 		return fmt.Errorf("cut log at snapshot of index %d: %w", s.at.index, err)
 	}
-	replacesDamaged := s.store.trigger.IsNewestSnapshotDamaged()
-	s.store.recordNewest(s.ID(), s.size, s.covered)
-	if replacesDamaged || s.store.space.nearlyFull.Load() {
-		s.store.removeOlderSnapshots()
+	retain := s.store.retain
+	if s.store.trigger.IsNewestSnapshotDamaged() || s.store.space.nearlyFull.Load() {
+		retain = 1
 	}
+	s.store.recordNewest(s.ID(), s.size, s.covered)
+	s.store.removeOlderSnapshots(retain)
 	return nil
 }
 
@@ -128,7 +129,10 @@ func (s *snapshotSink) commitIfNewest() error {
 // disk, where the space is needed most.
 func (s *snapshotSink) discard() error {
 	_ = s.SnapshotSink.Cancel() // may fail like the write, or be closed already; remove the directory regardless
-	if err := os.RemoveAll(filepath.Join(s.store.dir, s.ID()+tmpSuffix)); err != nil {
+	path := filepath.Join(s.store.dir, s.ID())
+	// A Close can fail after its rename. If a crash then left half of the directory, it would count as damage.
+	_ = os.Rename(path, path+tmpSuffix)
+	if err := os.RemoveAll(path + tmpSuffix); err != nil {
 		return fmt.Errorf("remove unfinished snapshot: %w", err)
 	}
 	return nil

@@ -33,6 +33,7 @@ type snapshotStore struct {
 	raft.SnapshotStore
 	files    raft.SnapshotStore // the same snapshots, without decryption
 	dir      string             // holds one subdirectory per snapshot
+	retain   int                // Config.SnapshotRetain
 	watchdog *diskWriteWatchdog
 	log      *snapshotConsistentLog
 	trigger  *SnapshotTrigger
@@ -59,7 +60,7 @@ func openSnapshotStore(cfg Config, owner *Storage) (*snapshotStore, error) {
 	s := &snapshotStore{
 		SnapshotStore: files, files: files.SnapshotStore, dir: filepath.Join(cfg.Dir, snapshotsDir),
 		watchdog: owner.watchdog, log: owner.log, trigger: owner.trigger, stats: owner.stats,
-		space: owner.space, logger: cfg.Logger, writing: make(map[string]bool),
+		space: owner.space, retain: cfg.SnapshotRetain, logger: cfg.Logger, writing: make(map[string]bool),
 	}
 	if err := errors.Join(s.removeIncompleteSnapshots(), s.removeDamagedSnapshots()); err != nil {
 		return nil, err
@@ -118,25 +119,29 @@ func (s *snapshotStore) newestSnapshot() (snapshotName, bool) {
 	return s.newest, s.newest.id != ""
 }
 
-// removeOlderSnapshots keeps only the newest snapshot. The caller holds finishing. A failure costs only space.
-func (s *snapshotStore) removeOlderSnapshots() {
+// removeOlderSnapshots keeps retain snapshots, including the newest. The caller holds finishing. A failure costs only
+// space. If raft.FileSnapshotStore did this, a failure would fail the new snapshot, and so stop the log's compaction.
+func (s *snapshotStore) removeOlderSnapshots(retain int) {
 	newest, _ := s.newestSnapshot()
 	names, err := s.storedSnapshots()
-	if err == nil {
-		err = s.remove(slices.DeleteFunc(names, func(name snapshotName) bool { return name == newest }))
+	older := slices.DeleteFunc(names, func(name snapshotName) bool { return name == newest })
+	if err == nil && len(older) >= retain {
+		err = s.remove(older[retain-1:])
 	}
 	if err != nil {
 		s.logger.Warn("cannot remove older snapshots", "dir", s.dir, "error", err)
 	}
 }
 
+// remove continues after a failure.
 func (s *snapshotStore) remove(names []snapshotName) error {
+	var errs []error
 	for _, name := range names {
 		if err := os.RemoveAll(filepath.Join(s.dir, name.id)); err != nil {
-			return fmt.Errorf("remove snapshot: %w", err)
+			errs = append(errs, fmt.Errorf("remove snapshot: %w", err))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // Create implements raft.SnapshotStore. On a nearly full disk, it first removes all snapshots but the newest.
@@ -147,7 +152,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	}
 	if s.space.nearlyFull.Load() {
 		s.finishing.Lock()
-		s.removeOlderSnapshots()
+		s.removeOlderSnapshots(1)
 		s.finishing.Unlock()
 	}
 	mark := s.trigger.currentLogGrowth() // measure log growth first: later appends are not in the snapshot

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -233,5 +234,30 @@ func TestSnapshots_Retention(t *testing.T) {
 	defer r.Close()
 	if data, err := io.ReadAll(r); err != nil || string(data) != "state" {
 		t.Errorf("read %q, %v", data, err)
+	}
+}
+
+func TestSnapshots_FailedSyncsKeepNewestSnapshot(t *testing.T) {
+	t.Parallel()
+	disk := &badDisk{}
+	cfg := config(t, storage.LogStoreBoltDB)
+	cfg.Faults = disk
+	s, free := openWithFreeBytes(t, cfg)
+	store(t, s, entries(1, 20, 1))
+	snapshot(t, s, 5, 1)
+	disk.set(storage.OpSnapshotSync, nil, syscall.EIO, nil)
+	for _, index := range []uint64{10, 15} {
+		if err := begin(t, s, index, 1).Close(); !errors.Is(err, syscall.EIO) {
+			t.Fatalf("got %v, want the disk's error", err)
+		}
+	}
+	if got := listed(t, s); !slices.Equal(got, []uint64{5}) {
+		t.Errorf("after failed syncs: got snapshots %v, want that of index 5", got)
+	}
+	free.Store(100 << 20)
+	s.MeasureSpace()
+	noError(t, begin(t, s, 20, 1).Cancel())
+	if got := listed(t, s); !slices.Equal(got, []uint64{5}) {
+		t.Errorf("on a nearly full disk: got snapshots %v, want that of index 5", got)
 	}
 }

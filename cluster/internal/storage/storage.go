@@ -41,13 +41,22 @@ func Open(cfg Config) (*Storage, error) {
 	if err := reencryptIfNeeded(cfg); err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
-	backends, err := openBackendStores(cfg)
+	s, err := openLockedDir(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
+	return s, nil
+}
+
+// openLockedDir opens a data directory whose lock the caller holds.
+func openLockedDir(cfg Config) (*Storage, error) {
+	backends, err := openBackendStores(cfg)
+	if err != nil {
+		return nil, err
+	}
 	s, err := newStorageFromBackends(cfg, backends)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open storage: %w", err), backends.Close())
+		return nil, errors.Join(err, backends.Close())
 	}
 	return s, nil
 }

@@ -1,9 +1,7 @@
 package storage
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,13 +12,11 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// frameHeader is the size of the header before an index block in a raft-wal segment file (segment/format.go).
-const frameHeader = 8
-
-// repairWAL repairs a log whose last segment was left sealed by a crash, after which raft-wal v0.4.1 rejects appends
-// ("segment is sealed"). If the segment is complete, it is rotated exactly as raft-wal would. If the last append is
-// incomplete, only its stray index block is erased. Either repair is a single write, so a crash during it is repaired
-// at the next start. Acknowledged entries are never touched.
+// repairWAL completes the recovery of raft-wal v0.4.1 after a crash. A crash during it is repaired at the next start.
+//
+//  1. It ends the last segment after its last complete append (repairSegment).
+//  2. If that append has sealed the segment, it rotates the segment exactly as raft-wal would. raft-wal would otherwise
+//     reject all appends ("segment is sealed").
 func repairWAL(dir string) (err error) {
 	if _, err := os.Stat(filepath.Join(dir, metadb.FileName)); errors.Is(err, os.ErrNotExist) {
 		return nil // a new log
@@ -35,12 +31,18 @@ func repairWAL(dir string) (err error) {
 	if !tail.SealTime.IsZero() {
 		return nil
 	}
-	sealed, complete, err := inspectLastSegment(dir, tail)
-	if err != nil || !sealed.isSet {
+	err = repairSegment(filepath.Join(dir, segment.FileName(tail)))
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return nil // raft-wal creates it
+	case errors.Is(err, errCorruptAppend):
+		return NewDamagedError(filepath.Dir(dir), err)
+	case err != nil:
 		return err
 	}
-	if !complete {
-		return eraseTornSegmentIndex(dir, tail, sealed.indexStart)
+	sealed, err := readSealState(dir, tail)
+	if err != nil || !sealed.isSet {
+		return err
 	}
 	return meta.CommitState(rotateSegment(state, sealed))
 }
@@ -52,50 +54,14 @@ type segmentSealState struct {
 	last       uint64
 }
 
-// inspectLastSegment reports whether the last segment is sealed, and whether its index block resolves all of its
-// entries.
-func inspectLastSegment(dir string, tail types.SegmentInfo) (s segmentSealState, complete bool, err error) {
-	files := segment.NewFiler(dir, fs.New())
-	writer, err := files.RecoverTail(tail)
-	if errors.Is(err, os.ErrNotExist) {
-		return s, false, nil // raft-wal creates it
-	}
+func readSealState(dir string, tail types.SegmentInfo) (s segmentSealState, err error) {
+	writer, err := segment.NewFiler(dir, fs.New()).RecoverTail(tail)
 	if err != nil {
-		return s, false, err
+		return s, err
 	}
-	defer func() { err = errors.Join(err, writer.Close()) }()
 	s.isSet, s.indexStart, err = writer.Sealed()
 	s.last = writer.LastIndex()
-	if err != nil || !s.isSet || s.last < tail.MinIndex {
-		return s, false, err
-	}
-	tail.IndexStart, tail.MaxIndex = s.indexStart, s.last
-	reader, err := files.Open(tail)
-	if err != nil {
-		return s, false, err
-	}
-	defer func() { err = errors.Join(err, reader.Close()) }()
-	for index := tail.MinIndex; index <= s.last; index++ {
-		if !readersAgreeOnEntry(writer, reader, index) {
-			return s, false, nil
-		}
-	}
-	return s, true, nil
-}
-
-// readersAgreeOnEntry compares an entry found by scanning the file with the one that the index block points to.
-func readersAgreeOnEntry(scanned, indexed types.SegmentReader, index uint64) bool {
-	want, err := scanned.GetLog(index)
-	if err != nil {
-		return false
-	}
-	defer want.Close()
-	got, err := indexed.GetLog(index)
-	if err != nil {
-		return false
-	}
-	defer got.Close()
-	return bytes.Equal(want.Bs, got.Bs)
+	return s, errors.Join(err, writer.Close())
 }
 
 // rotateSegment returns the log's state with its last segment sealed and the next one opened; see
@@ -116,23 +82,4 @@ func rotateSegment(state types.PersistentState, sealed segmentSealState) types.P
 	})
 	state.NextSegmentID++
 	return state
-}
-
-// eraseTornSegmentIndex zeroes the header of an index block from an incomplete append, so that recovery stops before
-// it.
-func eraseTornSegmentIndex(dir string, tail types.SegmentInfo, indexStart uint64) error {
-	path := filepath.Join(dir, segment.FileName(tail))
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteAt(make([]byte, frameHeader), int64(indexStart)-frameHeader)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return fmt.Errorf("repair %s: %w", path, err)
-	}
-	again, _, err := inspectLastSegment(dir, tail)
-	if err == nil && again.isSet {
-		err = fmt.Errorf("repair %s: the segment is still sealed", path)
-	}
-	return err
 }

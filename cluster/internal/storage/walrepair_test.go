@@ -66,20 +66,25 @@ func filler(first uint64) []*raft.Log {
 	return logs
 }
 
-// tear corrupts the last entry, like a power loss during its append.
-func tear(t *testing.T, dir string, last uint64) {
+// readSegment returns the path and the content of a log's only segment.
+func readSegment(t *testing.T, dir string) (path string, data []byte) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "wal", "*.wal"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("segments %v, %v", files, err)
 	}
-	data, err := os.ReadFile(files[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := bytes.LastIndex(data, bytes.Repeat([]byte{byte(last)}, 1024))
+	data, err = os.ReadFile(files[0])
+	noError(t, err)
+	return files[0], data
+}
+
+// tear corrupts an entry of filler, like a power loss during its append.
+func tear(t *testing.T, dir string, index uint64) {
+	t.Helper()
+	path, data := readSegment(t, dir)
+	at := bytes.LastIndex(data, bytes.Repeat([]byte{byte(index)}, 1024))
 	clear(data[at : at+512])
-	if err := os.WriteFile(files[0], data, 0o600); err != nil {
+	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -111,5 +116,51 @@ func TestRepairWAL_SealedTailSegment(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// appendTwice returns a closed log with the entries 1 and 2 from one append, and 3 and 4 from another.
+func appendTwice(t *testing.T) storage.Config {
+	t.Helper()
+	cfg := config(t, storage.LogStoreWAL)
+	s := open(t, cfg)
+	store(t, s, filler(1))
+	store(t, s, filler(3))
+	closeStore(t, s)
+	return cfg
+}
+
+func TestRepairWAL_ErasesIncompleteAppend(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]func(dir string){
+		"lost sector": func(dir string) { tear(t, dir, 4) },
+		"short write": func(dir string) {
+			path, data := readSegment(t, dir)
+			noError(t, os.Truncate(path, int64(bytes.Index(data, filler(4)[0].Data))))
+		},
+	} {
+		cfg := appendTwice(t)
+		damage(cfg.Dir)
+		nowAndReopened(t, cfg, open(t, cfg), func(s *storage.Storage) { wantBounds(t, s, 1, 2) })
+		if _, data := readSegment(t, cfg.Dir); bytes.Contains(data, filler(3)[0].Data) {
+			t.Errorf("%s: the segment keeps an entry of the incomplete append", name)
+		}
+	}
+}
+
+func TestRepairWAL_ReportsCorruptAcknowledgedAppend(t *testing.T) {
+	t.Parallel()
+	const sectorBytes = 512
+	for name, sector := range map[string]int{"file header": 0, "data": 1, "frame header": 2} {
+		cfg := appendTwice(t)
+		path, damaged := readSegment(t, cfg.Dir)
+		clear(damaged[sector*sectorBytes:][:sectorBytes])
+		noError(t, os.WriteFile(path, damaged, 0o600))
+		if _, err := storage.Open(cfg); !errors.Is(err, storage.ErrDamaged) {
+			t.Errorf("%s: got %v, want ErrDamaged", name, err)
+		}
+		if _, got := readSegment(t, cfg.Dir); !bytes.Equal(got, damaged) {
+			t.Errorf("%s: the damaged segment was changed", name)
+		}
 	}
 }
