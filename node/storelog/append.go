@@ -21,8 +21,8 @@ const (
 var (
 	// errLostRace means that another server appended an entry first, which makes this one unnecessary.
 	errLostRace = errors.New("another server was first")
-	// errWithdrawn means that an entry holds a command whose caller has given up and was told that it was not applied.
-	errWithdrawn = errors.New("a command was withdrawn while its entry was written")
+	// errWithdrawn means that all callers of a batch have given up, and were told that nothing was applied.
+	errWithdrawn = errors.New("all commands of the batch were withdrawn")
 )
 
 // pendingWrite is an entry that this server is appending.
@@ -46,13 +46,11 @@ func (l *Log) deliverBatch(b *batching.Batch) {
 	l.pacer.wait(l.ctx, l.applied.Load())
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		err := l.appendBatch(b, 0)
-		if err == nil {
+		if err == nil || errors.Is(err, errWithdrawn) {
 			return
 		}
 		b.Requeue()
 		switch {
-		case errors.Is(err, errWithdrawn):
-			continue
 		case l.ctx.Err() != nil:
 			b.Fail(contract.ErrStopping())
 			return
@@ -77,20 +75,11 @@ func sleep(ctx context.Context, d time.Duration) {
 // appendBatch writes a batch to the log and applies it. If b is nil, it appends a tick: an entry that only advances the
 // clock and expires up to maxExpiries sessions. A tick is dropped if another entry is appended first. After an error
 // the entry is definitely not in the log. Otherwise all commands have their results.
-//
-// Callers can withdraw their commands until the first compare-and-set of the head record, so neither waiting for
-// another write of this server nor writing the entry record makes an outcome unknown.
 func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.priority.begin(l.ctx)
 	defer l.priority.end(l.ctx)
-	var commands batching.Commands
-	if b != nil {
-		if commands = b.QueuedCommands(); len(commands) == 0 {
-			return nil
-		}
-	}
 	h := l.known.Load()
 	if h == nil || l.ctx.Err() != nil {
 		return contract.ErrStarting("it has not read the log yet")
@@ -98,15 +87,12 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	if err := l.catchUpErr.Load(); err != nil && needsRepair(*err) {
 		return *err
 	}
-	w, err := l.writeEntryRecord(h, commands, maxExpiries)
+	w, err := l.writeBatchRecord(h, b, maxExpiries)
 	if err != nil {
 		return err
 	}
 	defer func() { l.waiting.Delete(w.id) }()
-	if b != nil && len(b.MarkSent()) < len(commands) {
-		l.deleteUncommittedEntry(w)
-		return errWithdrawn
-	}
+	commands := w.commands
 	for uncertain := false; ; {
 		// uncertain: a compare-and-set of the head got no response and may have succeeded, or still may
 		next := h.cloneForUpdate()
@@ -157,7 +143,6 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		}
 		if !w.canFollow(h) {
 			l.deleteUncommittedEntry(w)
-			l.waiting.Delete(w.id)
 			fresh, err := l.writeEntryRecord(h, commands, maxExpiries)
 			if err != nil {
 				return err
@@ -171,6 +156,32 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 func isDefiniteFailure(err error) bool {
 	code := session.CodeOf(err)
 	return code == session.CodeUnavailable || code == session.CodeOverloaded || code == session.CodeTooLarge
+}
+
+// writeBatchRecord writes the entry of a batch, or a tick if b is nil, and marks the commands as sent. Callers can
+// withdraw their commands during the write, so that a slow store makes no outcome unknown. The entry is then written
+// again, but only once: a series of withdrawals would otherwise hold up all writes of this server.
+func (l *Log) writeBatchRecord(h *logHead, b *batching.Batch, maxExpiries int) (*pendingWrite, error) {
+	if b == nil {
+		return l.writeEntryRecord(h, nil, maxExpiries)
+	}
+	queued := b.QueuedCommands()
+	if len(queued) == 0 {
+		return nil, errWithdrawn
+	}
+	w, err := l.writeEntryRecord(h, queued, 0)
+	if err != nil {
+		return nil, err
+	}
+	sent := b.MarkSent()
+	if len(sent) == len(queued) {
+		return w, nil
+	}
+	l.deleteUncommittedEntry(w)
+	if len(sent) == 0 {
+		return nil, errWithdrawn
+	}
+	return l.writeEntryRecord(h, sent, 0)
 }
 
 // writeEntryRecord writes a log entry to the store. The entry is not committed until the log's head record refers to
@@ -223,6 +234,7 @@ func (l *Log) rewriteLostEntryRecord(w *pendingWrite) error {
 // deleteUncommittedEntry deletes an entry that will not be committed. If that fails, sweepOrphanRecords deletes it
 // later.
 func (l *Log) deleteUncommittedEntry(w *pendingWrite) {
+	l.waiting.Delete(w.id)
 	_ = l.store.Delete(l.ctx, entryRecordName(w.id), w.version)
 }
 

@@ -8,11 +8,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -249,4 +251,48 @@ func TestOutage_ReportedAsStoreError(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", what, err, session.CodeUnavailable)
 		}
 	}
+}
+
+func TestAppend_WithdrawalsDoNotHoldUpTheBatch(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 50 * time.Millisecond
+		s := newServer(t, distantStore{memory.New(time.Now), roundTrip}, nil)
+		s.confirm(t)
+		s.submit(t, policy("web"))
+		var impatient sync.WaitGroup
+		defer impatient.Wait()
+		for i := range 200 {
+			impatient.Go(func() {
+				ctx, cancel := context.WithCancel(t.Context())
+				time.AfterFunc(time.Duration(i+1)*roundTrip/2, cancel)
+				_, _, _ = s.Submit(ctx, login(named("user", i), "web"))
+			})
+		}
+		synctest.Wait()
+		began := time.Now()
+		s.submit(t, login("ada", "web"))
+		if got := int(time.Since(began) / roundTrip); got > 20 {
+			t.Errorf("a login beside a series of withdrawals took %d round trips, want at most 20", got)
+		}
+	})
+}
+
+func TestConfirm_ReturnsWhileSessionsExpireOnSlowStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		near := newServer(t, store, nil)
+		near.confirm(t)
+		near.submit(t, policyWithLimits("short", 10*time.Second, 0))
+		far := newServer(t, distantStore{store, 200 * time.Millisecond}, nil)
+		for i := range 100 {
+			near.submit(t, login(named("user", i), "short"))
+			time.Sleep(100 * time.Millisecond) // of the fake clock
+		}
+		far.confirm(t)
+		if far.machine.Stats().Sessions == 0 {
+			t.Error("a read waited until all sessions had expired")
+		}
+	})
 }

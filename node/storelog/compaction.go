@@ -64,6 +64,8 @@ func (l *Log) needsSnapshot(h *logHead) bool {
 	switch {
 	case h.Gap:
 		return true
+	case h.Writing.Process == l.process: // a failed attempt has left its claim, for which the other servers wait
+		return true
 	case entries >= l.config.SnapshotEntries, bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes):
 		return true
 	case l.snapshots.work.Load() >= workPerSnapshotByte*max(l.config.SnapshotBytes, h.Snapshot.Bytes):

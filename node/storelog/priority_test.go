@@ -64,10 +64,12 @@ func TestPriority_ServerClaimsAgainAfterItsClaimHasExpired(t *testing.T) {
 	writeBesideBusyServer(t, store, stallingStore{distantStore{store, 20 * time.Millisecond}, new(sync.Once)})
 }
 
-// writeBesideBusyServer writes through a server whose view of the store is slow, while another one never pauses.
+// writeBesideBusyServer writes and compacts through a server whose view of the store is slow, while another one never
+// pauses.
 func writeBesideBusyServer(t *testing.T, store, slow storelog.Store) {
-	near := start(t, distantStore{store, 200 * time.Microsecond}, nil)
-	far := start(t, slow, nil)
+	near := start(t, distantStore{store, 200 * time.Microsecond}, snapshotEvery(1<<30))
+	far := newServer(t, slow, snapshotEvery(1))
+	far.confirm(t)
 	near.submit(t, policy("web"))
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -88,6 +90,11 @@ func writeBesideBusyServer(t *testing.T, store, slow storelog.Store) {
 		if err != nil {
 			t.Fatalf("write %d of the distant server: %v", i, err)
 		}
+	}
+	limited, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	if err := far.Compact(limited); err != nil {
+		t.Errorf("compaction by the distant server: %v", err)
 	}
 }
 

@@ -68,6 +68,9 @@ func (l *Log) writeMarkerFile() {
 // reportGap sets logHead.Gap, unless the snapshot of broken has been replaced meanwhile. It also ends the current
 // claim, whose server may be unable to catch up. After a failure the next attempt to catch up calls it again.
 func (l *Log) reportGap(ctx context.Context, broken *logHead) {
+	priority := newHeadPriority(l.store)
+	priority.begin(ctx)
+	defer priority.end(l.ctx)
 	for {
 		h, err := l.readHead(ctx)
 		if err != nil || h.Gap || h.Snapshot.ID != broken.Snapshot.ID {
@@ -81,6 +84,7 @@ func (l *Log) reportGap(ctx context.Context, broken *logHead) {
 		if !errors.Is(err, ErrChanged) {
 			return
 		}
+		priority.lost(ctx)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -105,23 +106,37 @@ func (r *snapshotPartReader) Read(p []byte) (int, error) {
 		if r.next == r.ref.Parts {
 			return 0, io.EOF
 		}
-		var names []string
-		for ; r.next < r.ref.Parts && len(names) < partsPerRead; r.next++ {
-			names = append(names, snapshotPartName(r.ref.ID, r.next))
-		}
-		var err error
-		if r.ready, _, err = r.store.Get(r.ctx, names...); err != nil {
+		if err := r.fetch(); err != nil {
 			return 0, err
-		}
-		for _, part := range r.ready {
-			if part.Version == "" {
-				return 0, errMissingRecord
-			}
 		}
 	}
 	n := copy(p, r.ready[0].Value)
 	r.ready[0].Value = r.ready[0].Value[n:]
 	return n, nil
+}
+
+// fetch reads the next parts into ready. A throttled store gets requests for one part each.
+func (r *snapshotPartReader) fetch() error {
+	return retryIfThrottled(r.ctx, r.store, func() error {
+		count := min(partsPerRead, r.ref.Parts-r.next)
+		if r.store.IsThrottled() {
+			count = 1
+		}
+		names := make([]string, count)
+		for i := range names {
+			names[i] = snapshotPartName(r.ref.ID, r.next+i)
+		}
+		parts, _, err := r.store.Get(r.ctx, names...)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(parts, func(part Record) bool { return part.Version == "" }) {
+			return errMissingRecord
+		}
+		r.ready = parts
+		r.next += count
+		return nil
+	})
 }
 
 // snapshotPartWriter splits a snapshot into parts.
@@ -151,7 +166,11 @@ func (w *snapshotPartWriter) flush() error {
 	}
 	pauseIfThrottled(w.ctx, w.store, int64(len(w.part)))
 	name := snapshotPartName(w.ref.ID, w.ref.Parts)
-	if _, err := w.store.Put(w.ctx, name, w.part, "", IgnoreMemoryLimit); err != nil {
+	err := retryIfThrottled(w.ctx, w.store, func() error {
+		_, err := w.store.Put(w.ctx, name, w.part, "", IgnoreMemoryLimit)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	w.ref.Parts++

@@ -64,7 +64,7 @@ func (l *Log) renewSnapshotClaim(ctx context.Context, id string) error {
 	return ctx.Err()
 }
 
-// releaseSnapshotClaim lets another server try after a failed upload. If it fails, the next failed upload repeats it.
+// releaseSnapshotClaim lets another server try after a failed upload. If it fails, this server tries again.
 func (l *Log) releaseSnapshotClaim(ctx context.Context, id string) {
 	_, _ = l.updateHead(ctx, func(next *logHead) bool {
 		if next.Writing.ID != id {

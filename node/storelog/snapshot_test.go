@@ -442,3 +442,18 @@ func TestCapacity_ReserveRejectsOnlyNewData(t *testing.T) {
 		t.Errorf("store_full is %v and Ready returns %v, want 1 and nil", a.metric(t, "store_full"), a.Ready())
 	}
 }
+
+func TestSnapshot_LeftoverClaimIsCompleted(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	s := newServer(t, store, nil)
+	s.confirm(t)
+	s.submit(t, policy("one"))
+	if err := s.ClaimSnapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Eventually(t, "a snapshot", func() bool { return s.metric(t, "store_snapshots_total") == 1 })
+}

@@ -16,6 +16,9 @@ func publishedMarkerName(snapshot string) string { return "part/" + snapshot + "
 // readHeadForDeletion reads the head and returns a condition for deleting records that this head does not need. The
 // condition fails after a failover to a replica that lacks the head's snapshot, and so still needs those records.
 func (l *Log) readHeadForDeletion(ctx context.Context) (*logHead, WriteOption, error) {
+	priority := newHeadPriority(l.store)
+	priority.begin(ctx)
+	defer priority.end(l.ctx)
 	for {
 		h, err := l.readHead(ctx)
 		if err != nil {
@@ -30,6 +33,7 @@ func (l *Log) readHeadForDeletion(ctx context.Context) (*logHead, WriteOption, e
 		if found, _, err := l.store.Get(ctx, marker.Name); err != nil || found[0].Version != "" {
 			return h, Require(marker), err
 		}
+		priority.lost(ctx)
 	}
 }
 

@@ -30,6 +30,25 @@ func pauseIfThrottled(ctx context.Context, store Store, bytes int64) {
 	}
 }
 
+// The retries for one part of a snapshot. In their 5 s, a table with 60 write units earns those of a part.
+const (
+	throttledRetries    = 10
+	throttledRetryDelay = 500 * time.Millisecond
+)
+
+// retryIfThrottled repeats the transfer of a snapshot's part. If its failure restarted the whole snapshot, one that
+// exceeds the store's burst capacity would never be complete.
+func retryIfThrottled(ctx context.Context, store Store, transfer func() error) error {
+	for retries := 0; ; retries++ {
+		err := transfer()
+		isThrottled := session.CodeOf(err) == session.CodeOverloaded && store.IsThrottled()
+		if !isThrottled || retries == throttledRetries || ctx.Err() != nil {
+			return err
+		}
+		sleep(ctx, throttledRetryDelay)
+	}
+}
+
 func errStoreThrottled() error {
 	return &session.Error{
 		Code: session.CodeOverloaded, RetryAfter: time.Second,

@@ -158,3 +158,41 @@ func TestThrottling_SlowsDownCompaction(t *testing.T) {
 		}
 	})
 }
+
+// readThrottlingStore also limits the bytes of snapshot parts that are read.
+type readThrottlingStore struct{ *throttlingStore }
+
+func (s readThrottlingStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+	records, now, err := s.Store.Get(ctx, names...)
+	for i, record := range records {
+		if !strings.HasPrefix(names[i], "part/") {
+			continue
+		}
+		if err := s.take(len(record.Value)); err != nil {
+			return nil, now, err
+		}
+	}
+	return records, now, err
+}
+
+func TestThrottling_SnapshotCanExceedBurstCapacity(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := newThrottlingStore(100_000_000)
+		writer := newServer(t, store, snapshotEvery(2))
+		writer.confirm(t)
+		writer.submit(t, policy("web"))
+		for range 1500 {
+			c := login(rand.Text(), "web")
+			c.GetCreateSession().UserAgent = strings.Repeat(rand.Text(), 9)
+			writer.submit(t, c)
+		}
+		store.bytes.SetLimit(300_000)
+		store.bytes.SetBurst(300_000)
+		_ = writer.Compact(t.Context()) // the cleanup may be throttled
+		if writer.metric(t, "store_snapshots_total") != 1 || store.throttledAt.Load() == nil {
+			t.Fatal("want a snapshot that was written in spite of throttling")
+		}
+		wantEqual(t, writer, newServer(t, readThrottlingStore{store}, nil))
+	})
+}

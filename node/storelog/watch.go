@@ -1,6 +1,7 @@
 package storelog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -44,6 +45,7 @@ func (l *Log) catchUpForLinearizableReads(waitingReads int) (uint64, error) {
 // tryCatchUp makes one attempt to catch up with the store.
 func (l *Log) tryCatchUp(ctx context.Context) error {
 	began, appliedBefore := l.config.Monotonic(), l.applied.Load()
+	var limitMS int64 // fixed by the first read, because the ticks on a slow store would never reach a later one
 	for {
 		h, err := l.readHead(ctx)
 		if err != nil {
@@ -52,9 +54,9 @@ func (l *Log) tryCatchUp(ctx context.Context) error {
 		if err := l.catchUp(ctx, h); err != nil {
 			return err
 		}
-		limit := l.clock.nowMS() - maxExpiryLag.Milliseconds()
+		limitMS = cmp.Or(limitMS, l.clock.nowMS()-maxExpiryLag.Milliseconds())
 		deadline, found := l.machine.NextDeadlineMS()
-		if !found || deadline > limit || l.machine.ClockMS() >= limit {
+		if !found || deadline > limitMS || l.machine.ClockMS() >= limitMS {
 			break
 		}
 		if err := l.appendBatch(nil, expiriesPerTick); err != nil && !errors.Is(err, errLostRace) {
