@@ -41,9 +41,9 @@ func (l *Link) attemptCall(ctx context.Context, to Peer, p ConnPurpose, method s
 	if err := l.validateCall(p, method, payload); err != nil {
 		return nil, &linkError{kind: ErrUnreachable, cause: err}
 	}
-	n := l.pooledConnFor(poolKey{to: to, purpose: p, bulk: len(payload) > bulkBytes})
+	key := poolKey{to: to, purpose: p, bulk: len(payload) > bulkBytes}
 	for retried := false; ; retried = true {
-		c, err := n.getOrDial(ctx)
+		c, err := l.connFor(ctx, key)
 		if err != nil {
 			return nil, &linkError{kind: ErrUnreachable, cause: err}
 		}

@@ -308,3 +308,21 @@ func TestServer_ClosesConnOnMalformedFrame(t *testing.T) {
 		})
 	}
 }
+
+func TestCall_LargePayloadUsesOpenConnectionIfDialHangs(t *testing.T) {
+	t.Parallel()
+	var dials atomic.Int64
+	dialOnce := func(ctx context.Context, addr string) (net.Conn, error) {
+		if dials.Add(1) > 1 {
+			<-ctx.Done()
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	config := link.Config{Dial: dialOnce}
+	s, c := newCallPair(t, config, config, map[string]link.Handler{"echo": echo})
+	for _, size := range []int{1, 100_000} {
+		if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", make([]byte, size)); err != nil {
+			t.Errorf("a call with %d bytes: %v", size, err)
+		}
+	}
+}

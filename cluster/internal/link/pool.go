@@ -40,6 +40,35 @@ type dialAttempt struct {
 	err  error
 }
 
+// maxBulkDialWait is how long a large call waits for its own connection if the one for small calls is open. It allows
+// for a handshake over 50 ms of round-trip time.
+const maxBulkDialWait = 250 * time.Millisecond
+
+// connFor returns a live connection for a call. Large calls fall back on the connection for small ones, which is seldom
+// idle, and so outlives an expired certificate or a failure of DNS.
+func (l *Link) connFor(ctx context.Context, key poolKey) (*clientConn, error) {
+	own := l.pooledConnFor(key)
+	if !key.bulk {
+		return own.getOrDial(ctx)
+	}
+	limited, cancel := context.WithTimeout(ctx, maxBulkDialWait)
+	defer cancel()
+	if conn, err := own.getOrDial(limited); err == nil {
+		return conn, nil
+	}
+	key.bulk = false
+	if conn := l.pooledConnFor(key).liveConn(); conn != nil {
+		return conn, nil
+	}
+	return own.getOrDial(ctx)
+}
+
+// EnsureConnected returns nil if small calls to a peer have an open connection. It dials if they have none.
+func (l *Link) EnsureConnected(ctx context.Context, to Peer, p ConnPurpose) error {
+	_, err := l.pooledConnFor(poolKey{to: to, purpose: p}).getOrDial(ctx)
+	return err
+}
+
 // pooledConnFor returns the pooledConn for key, creating it if necessary.
 func (l *Link) pooledConnFor(key poolKey) *pooledConn {
 	l.poolMu.Lock()
@@ -68,6 +97,16 @@ func (p *pooledConn) isUnused() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.conn == nil && p.attempt == nil
+}
+
+// liveConn returns nil unless a connection is open for calls.
+func (p *pooledConn) liveConn() *clientConn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.conn == nil || !p.conn.isAlive() {
+		return nil
+	}
+	return p.conn
 }
 
 // getOrDial returns a live connection, dialing if necessary. Within DialBackoff of a failed dial it returns that error
