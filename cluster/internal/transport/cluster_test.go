@@ -186,15 +186,7 @@ func (loopback) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, 
 const streamTimeout = 20 * time.Second
 
 // overTCP is a guarded transport on the loopback interface.
-func overTCP(t *testing.T) *transport.Transport {
-	t.Helper()
-	tr, err := transport.NewStreamTransport(transport.StreamConfig{Streams: listen(t), Timeout: streamTimeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = tr.Close() })
-	return tr
-}
+func overTCP(t *testing.T) *transport.Transport { return withTimeout(t, streamTimeout) }
 
 // bareTCP is like overTCP, but unguarded and with raft's defaults.
 func bareTCP(t *testing.T) *raft.NetworkTransport {

@@ -1,12 +1,15 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
+
+const defaultTimeout = 10 * time.Second
 
 // StreamConfig configures a Raft transport over connections. A zero field selects its default.
 type StreamConfig struct {
@@ -17,9 +20,11 @@ type StreamConfig struct {
 	Addresses raft.ServerAddressProvider
 	// MaxPool is the number of idle connections kept per peer. Default 3: for heartbeats, entries, and everything else.
 	MaxPool int
-	// Timeout limits one RPC, and each 256 KiB of a snapshot. Lower values detect a dead peer sooner, but resend entries
-	// to a peer with a slow disk. Default 10 s.
+	// Timeout limits one RPC. A snapshot gets as much for each 256 KiB, while it makes progress. Lower values detect a
+	// dead peer sooner, but resend entries to a peer with a slow disk. Default 10 s.
 	Timeout time.Duration
+	// TransferTimeout limits TimeoutNow, including its dial. Default 10 s.
+	TransferTimeout time.Duration
 	// Replicates makes messages wait for an unreachable follower; see EnableFollowerBackoff. Default: they fail
 	// immediately.
 	Replicates IsLeaderOfPeerFunc
@@ -39,13 +44,13 @@ func NewStreamTransport(cfg StreamConfig) (*Transport, error) {
 		cfg.MaxPool = 3
 	}
 	if cfg.Timeout == 0 {
-		cfg.Timeout = 10 * time.Second
+		cfg.Timeout = defaultTimeout
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	t := New(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:                  cfg.Streams,
+		Stream:                  stallLimitedStreams{cfg.Streams, cfg.Timeout},
 		ServerAddressProvider:   cfg.Addresses,
 		MaxPool:                 cfg.MaxPool,
 		MaxRPCsInFlight:         1, // disables pipelining, like AppendEntriesPipeline
@@ -54,6 +59,7 @@ func NewStreamTransport(cfg StreamConfig) (*Transport, error) {
 		Logger:                  cfg.Logger,
 	}), cfg.Faults)
 	t.poolSize = cfg.MaxPool
+	t.transferTimeout = cmp.Or(cfg.TransferTimeout, defaultTimeout)
 	t.EnableFollowerBackoff(cfg.Replicates)
 	return t, nil
 }

@@ -5,7 +5,9 @@ package transport
 import (
 	"errors"
 	"io"
+	"os"
 	"syscall"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -35,7 +37,8 @@ type Transport struct {
 	commits         commitNotifier
 	parallelAppends parallelAppendTracker
 	unreachable     *unreachableFollowers
-	poolSize        int // idle connections that the inner transport keeps per peer
+	poolSize        int           // idle connections that the inner transport keeps per peer
+	transferTimeout time.Duration // see StreamConfig
 }
 
 var (
@@ -50,6 +53,7 @@ func New(inner InnerTransport, faults FaultInjector) *Transport {
 		faults = noFaults{}
 	}
 	t := &Transport{InnerTransport: inner, faults: faults, unreachable: newUnreachableFollowers()}
+	t.transferTimeout = defaultTimeout
 	t.commits = commitNotifier{send: t.sendAppend, peers: map[raft.ServerID]*followerProgress{}}
 	t.parallelAppends.peers = map[raft.ServerID]*parallelAppendRPC{}
 	return t
@@ -148,14 +152,25 @@ func (t *Transport) RequestPreVote(
 	return t.send(KindPreVote, id, addr, func() error { return t.InnerTransport.RequestPreVote(id, addr, args, resp) })
 }
 
-// TimeoutNow implements raft.Transport.
+// TimeoutNow implements raft.Transport. It gives up early, because Raft rejects all entries until it returns. The
+// message may still arrive later.
 func (t *Transport) TimeoutNow(
 	id raft.ServerID,
 	addr raft.ServerAddress,
 	args *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse,
 ) error {
-	return t.send(KindTimeoutNow, id, addr, func() error { return t.InnerTransport.TimeoutNow(id, addr, args, resp) })
+	var response raft.TimeoutNowResponse // the call can outlive resp
+	call := func() error { return t.InnerTransport.TimeoutNow(id, addr, args, &response) }
+	sent := make(chan error, 1)
+	go func() { sent <- t.send(KindTimeoutNow, id, addr, call) }()
+	select {
+	case err := <-sent:
+		*resp = response
+		return err
+	case <-time.After(t.transferTimeout):
+		return os.ErrDeadlineExceeded
+	}
 }
 
 // send makes one call, applying the request and response faults.
