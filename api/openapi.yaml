@@ -1485,7 +1485,7 @@ paths:
       operationId: transferLeadership
       tags: [cluster]
       summary: Transfer the leadership
-      description: Transfers the leadership to the named voter, or to the most up-to-date one.
+      description: Transfers the leadership to the named voter, or to an up-to-date one.
       requestBody:
         required: false
         content:
@@ -3203,7 +3203,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        id: {type: string, description: "The id of a voter. Default: the most up-to-date voter."}
+        id: {type: string, description: "The id of a voter. Default: an up-to-date voter."}
     ShedRequests:
       type: object
       description: |

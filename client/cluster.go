@@ -26,7 +26,7 @@ func (c *Client) RemoveMember(ctx context.Context, nodeID string, options ...Opt
 	return c.deleteResource(ctx, "/v1/cluster/members/"+url.PathEscape(nodeID), options)
 }
 
-// TransferLeadership transfers leadership to nodeID or, if it is "", to the most up-to-date voter.
+// TransferLeadership transfers leadership to nodeID or, if it is "", to an up-to-date voter.
 func (c *Client) TransferLeadership(
 	ctx context.Context, nodeID string, options ...Option,
 ) (session.ResponseMeta, error) {

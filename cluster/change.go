@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -9,48 +10,64 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
+// successorPoll is how often a leadership transfer looks for the acknowledgment of a successor.
+const successorPoll = 5 * time.Millisecond
+
 // transferLeadership makes another voter the leader and returns once this node has stepped down. An empty id selects
-// the most up-to-date voter. Unresponsive voters are never selected: Raft rejects writes during a transfer, so a
-// transfer must not start unless it can finish.
+// any voter that is up to date.
 func (c *Cluster) transferLeadership(ctx context.Context, id string) error {
-	r := c.raft.Load()
-	if r == nil {
+	if c.raft.Load() == nil {
 		return ErrNoCluster
 	}
-	if id == c.NodeID() {
+	switch s, isMember := c.raftServer(id); {
+	case id == "":
+		return c.transferLeadershipToAny(ctx, c.otherVoterIDs())
+	case id == c.NodeID():
 		return nil
-	}
-	if id == "" {
-		if id = c.pickNextLeader(c.voterIDs()); id == "" {
-			return newError(CodeConflict, "no other voter is reachable to take over")
-		}
-	}
-	s, ok := c.raftServer(id)
-	if !ok {
+	case !isMember:
 		return newError(CodeUnknownNode, "no member has the id %q", id)
-	}
-	if s.Suffrage != raft.Voter {
+	case s.Suffrage != raft.Voter:
 		return newError(CodeInvalid, "node %s is not a voter and cannot become leader", id)
 	}
-	if c.transport.IsUnreachable(s.ID, c.Term()) {
-		return newError(CodeConflict, "node %s is unreachable and cannot take over", id)
+	return c.transferLeadershipToAny(ctx, []string{id})
+}
+
+// transferLeadershipToAny is transferLeadership for the first of some other voters that is up to date.
+func (c *Cluster) transferLeadershipToAny(ctx context.Context, voters []string) error {
+	if len(voters) == 0 {
+		return newError(CodeConflict, "no other voter can take over")
+	}
+	r := c.raft.Load()
+	s, found := c.awaitSuccessor(ctx, voters)
+	switch {
+	case r.State() != raft.Leader:
+		return ErrNotLeader
+	case !found:
+		return newError(CodeConflict, "no voter can take over; unreachable or behind: %s", strings.Join(voters, ", "))
 	}
 	return c.wrapLeadershipTransferError(
 		c.runInBackgroundAndWait(ctx, func() error { return r.LeadershipTransferToServer(s.ID, s.Address).Error() }))
 }
 
-// pickNextLeader returns the most up-to-date responsive one of voters other than this node, or "".
-func (c *Cluster) pickNextLeader(voters []string) (id string) {
-	bestIndex, term := uint64(0), c.Term()
-	for _, v := range voters {
-		if v == c.NodeID() || c.transport.IsUnreachable(raft.ServerID(v), term) {
-			continue
+// awaitSuccessor returns the first of voters that acknowledges the present log after the call. Raft rejects writes
+// during a transfer, so a transfer must not start unless it can finish.
+func (c *Cluster) awaitSuccessor(ctx context.Context, voters []string) (successor raft.Server, found bool) {
+	idleAppendInterval := 2 * c.cfg.CommitTimeout // at most; Raft randomizes it
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.ElectionTimeout+idleAppendInterval)
+	defer cancel()
+	began, lastIndex := time.Now(), c.raft.Load().LastIndex()
+	for {
+		select {
+		case <-time.After(successorPoll):
+		case <-ctx.Done():
+			return raft.Server{}, false
 		}
-		if index, _ := c.transport.LastAcked(raft.ServerID(v), term); id == "" || index > bestIndex {
-			id, bestIndex = v, index
+		for _, id := range voters {
+			if index, at := c.transport.LastAcked(raft.ServerID(id), c.Term()); index >= lastIndex && at.After(began) {
+				return c.raftServer(id)
+			}
 		}
 	}
-	return id
 }
 
 func (c *Cluster) wrapLeadershipTransferError(err error) error {
@@ -106,7 +123,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, id string) error {
 	return c.routeMembershipChange(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_REMOVE, Id: id})
 }
 
-// TransferLeadership makes the given voter the leader, or the most up-to-date voter if id is "". It can be called on
+// TransferLeadership makes the given voter the leader, or any up-to-date voter if id is "". It can be called on
 // any node and returns once the old leader has stepped down. Leadership reports the new leader.
 func (c *Cluster) TransferLeadership(ctx context.Context, id string) error {
 	if l, _ := c.Leadership(); id != "" && l.NodeID == id {

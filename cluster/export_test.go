@@ -42,3 +42,8 @@ func ResignLeadership(ctx context.Context, c *Cluster) error { return c.transfer
 func KeepsLogForCatchUp(c *Cluster) bool {
 	return c.raft.Load().ReloadableConfig().TrailingLogs > 2*c.store.SnapshotTrigger().TrailingLogs()
 }
+
+// BeginRemoval writes only the tombstone of a member, like a leader that fails during the removal.
+func BeginRemoval(ctx context.Context, leader *Cluster, id string) error {
+	return leader.proposeMemberRemove(ctx, &clusterpb.MemberRemove{Id: id})
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A disk can hang for seconds and then recover, blocking Raft's main loop meanwhile. A leader would keep sending
@@ -56,4 +58,18 @@ func (c *Cluster) watchHungDisk(ctx context.Context) {
 			c.yieldLeadership(ctx, c.pickNextLeader(c.voterIDs()), "the disk is hung")
 		}
 	}
+}
+
+// pickNextLeader returns the most up-to-date responsive one of voters other than this node, or "".
+func (c *Cluster) pickNextLeader(voters []string) (id string) {
+	bestIndex, term := uint64(0), c.Term()
+	for _, v := range voters {
+		if v == c.NodeID() || c.transport.IsUnreachable(raft.ServerID(v), term) {
+			continue
+		}
+		if index, _ := c.transport.LastAcked(raft.ServerID(v), term); id == "" || index > bestIndex {
+			id, bestIndex = v, index
+		}
+	}
+	return id
 }

@@ -64,7 +64,7 @@ func (c *Cluster) releaseMember(ctx context.Context, id string) error {
 			return err
 		}
 		if id == c.NodeID() {
-			if err := c.transferLeadership(ctx, c.pickNextLeader(staying)); err != nil {
+			if err := c.transferLeadershipToAny(ctx, withoutID(staying, id)); err != nil {
 				return err
 			}
 			return ErrNotLeader // the caller retries on the next leader

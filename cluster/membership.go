@@ -285,10 +285,16 @@ func (c *Cluster) finishPendingMemberRemovals(ctx context.Context) {
 	if _, ok := c.LeaderEpoch(); !ok {
 		return
 	}
+	if c.table.isRemoved(c.NodeID()) { // only another leader can finish that
+		if err := c.transferLeadership(ctx, ""); err != nil {
+			c.log.Warn("cannot finish the removal of this node; retrying", "error", err)
+		}
+		return
+	}
 	in := map[string]bool{}
 	for _, s := range c.raftServers() {
 		in[string(s.ID)] = true
-		if string(s.ID) != c.NodeID() && c.table.isRemoved(string(s.ID)) {
+		if c.table.isRemoved(string(s.ID)) {
 			if err := c.removeMemberLocked(ctx, string(s.ID), c.isMemberDead(ctx, string(s.ID), 0)); err != nil {
 				c.log.Warn("cannot finish the removal of a member; retrying", "member", s.ID, "error", err)
 			}

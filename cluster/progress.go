@@ -28,6 +28,25 @@ type progressSample struct {
 	others  map[string]*clusterpb.Stats // of the other voters that responded, by id
 }
 
+// successorOfUnreachableLeader returns the voter with the longest log among those that cannot connect to the leader.
+// It returns "" unless they form a quorum, because they cannot request the leader's vote.
+func (s progressSample) successorOfUnreachableLeader() (successor string) {
+	disconnected := 0
+	for id, voter := range s.others {
+		if !voter.GetLeaderUnreachable() || voter.GetTerm() != s.leader.GetTerm() {
+			continue
+		}
+		disconnected++
+		if !voter.GetDraining() && voter.GetLastIndex() >= s.others[successor].GetLastIndex() {
+			successor = id
+		}
+	}
+	if disconnected <= s.voters/2 {
+		return ""
+	}
+	return successor
+}
+
 // progressTracker decides from the samples of one term whether its leader should yield. It does no I/O.
 type progressTracker struct {
 	last          progressSample

@@ -84,3 +84,23 @@ func TestProgressTracker_YieldsOnlyToMuchFasterQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestProgressSample_UnreachableLeaderYieldsOnlyToQuorum(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		second *clusterpb.Stats
+		want   string
+	}{
+		"connected":    {&clusterpb.Stats{Term: 2}, ""},
+		"earlier term": {&clusterpb.Stats{Term: 1, LeaderUnreachable: true}, ""},
+		"longer log":   {&clusterpb.Stats{Term: 2, LeaderUnreachable: true, LastIndex: 9}, "f2"},
+		"draining":     {&clusterpb.Stats{Term: 2, LeaderUnreachable: true, LastIndex: 9, Draining: true}, "f1"},
+	} {
+		s := progressSample{leader: &clusterpb.Stats{Term: 2}, voters: 3, others: map[string]*clusterpb.Stats{
+			"f1": {Term: 2, LeaderUnreachable: true, LastIndex: 8}, "f2": c.second,
+		}}
+		if got := s.successorOfUnreachableLeader(); got != c.want {
+			t.Errorf("%s: got successor %q, want %q", name, got, c.want)
+		}
+	}
+}

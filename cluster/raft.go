@@ -32,12 +32,13 @@ const (
 // startRaft starts Raft and everything that depends on it.
 func (c *Cluster) startRaft() error {
 	tr, err := transport.NewStreamTransport(transport.StreamConfig{
-		Streams:    c.link.RaftStreamLayer(),
-		Addresses:  c,
-		Timeout:    max(minRaftTimeout, 4*c.cfg.ElectionTimeout),
-		Replicates: c.isLeaderOfPeer,
-		Logger:     newRaftLogger(c.ctx, c.log, "raft-transport"),
-		Faults:     c.cfg.Faults.Raft,
+		Streams:         c.link.RaftStreamLayer(),
+		Addresses:       c,
+		Timeout:         max(minRaftTimeout, 4*c.cfg.ElectionTimeout),
+		TransferTimeout: c.cfg.ElectionTimeout,
+		Replicates:      c.isLeaderOfPeer,
+		Logger:          newRaftLogger(c.ctx, c.log, "raft-transport"),
+		Faults:          c.cfg.Faults.Raft,
 	})
 	if err != nil {
 		return fmt.Errorf("start the Raft transport: %w", err)
@@ -75,6 +76,8 @@ func (c *Cluster) startRaft() error {
 	c.goBackground(c.watchLeadership)
 	c.goBackground(c.watchHungDisk)
 	c.goBackground(c.watchProgress)
+	c.goBackground(c.watchLeaderConnection)
+	c.goBackground(c.watchQuorumConnections)
 	c.goBackground(c.watchDiskSpace)
 	c.goBackground(c.announceLoop)
 	c.goBackground(c.snapshotLoop)

@@ -21,7 +21,7 @@ const (
 // StalledFor returns for how long this node has been the leader with entries waiting and none applied. It never blocks.
 func (c *Cluster) StalledFor() time.Duration { return time.Duration(c.stalledFor.Load()) }
 
-// Yields returns how often this node has asked another one to take over, because it was stuck or slow as the leader.
+// Yields returns how often this node has asked another one to take over, because it was stuck, slow or unreachable.
 func (c *Cluster) Yields() uint64 { return c.yields.Load() }
 
 // hasYieldedRecently reports whether this node has yielded for lack of progress within yieldCooldown.
@@ -30,10 +30,13 @@ func (c *Cluster) hasYieldedRecently() bool {
 	return at != nil && time.Since(*at) < yieldCooldown
 }
 
-// watchProgress makes this node yield if, as the leader, it is stalled or much slower than the other voters. It polls
-// Raft's state, because the notifications of leadership changes come from the loop that may be stuck.
+func (c *Cluster) progressRound() time.Duration { return max(minProgressRound, c.cfg.ElectionTimeout) }
+
+// watchProgress makes this node yield if, as the leader, it is stalled, much slower than the other voters, or
+// unreachable for them. It polls Raft's state, because the notifications of leadership changes come from the loop that
+// may be stuck.
 func (c *Cluster) watchProgress(ctx context.Context) {
-	round := max(minProgressRound, c.cfg.ElectionTimeout)
+	round := c.progressRound()
 	var tracker progressTracker
 	for {
 		select {
@@ -46,7 +49,9 @@ func (c *Cluster) watchProgress(ctx context.Context) {
 			c.stalledFor.Store(0)
 			continue
 		}
-		successor := tracker.observe(c.sampleProgress(ctx, round/2))
+		sample := c.sampleProgress(ctx, round/2)
+		successor := tracker.observe(sample)
+		disconnected := sample.successorOfUnreachableLeader()
 		c.stalledFor.Store(int64(tracker.stalledFor))
 		stuck := time.Duration(tracker.stalledRounds)*round >= c.cfg.WriteTimeout // a paused process misses its rounds
 		switch {
@@ -58,6 +63,9 @@ func (c *Cluster) watchProgress(ctx context.Context) {
 		case successor != "" && !tracker.isDeposed():
 			c.yieldedAt.Store(new(time.Now()))
 			c.yieldLeadership(ctx, successor, "this node is stuck or much slower than the others; check its disk and CPU")
+		case disconnected != "" && !c.hasYieldedRecently(): // the followers may be at fault, and unable to take over
+			c.yieldedAt.Store(new(time.Now()))
+			c.yieldLeadership(ctx, disconnected, "the others cannot connect to this node; check firewalls and peer.advertise")
 		}
 	}
 }

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -155,4 +157,60 @@ func TestYield_StuckRaftLoopIsReplacedAndExits(t *testing.T) {
 	if err := <-failed; !strings.Contains(err.Error(), "Raft has been stuck") || leader.StalledFor() == 0 {
 		t.Errorf("the node stopped with %q after a stall of %v", err, leader.StalledFor())
 	}
+}
+
+func TestYield_FollowersCannotConnectToLeader(t *testing.T) {
+	t.Parallel()
+	net := newNetwork()
+	nodes := bootstrapped(t, net)
+	leader := leaderOf(t, nodes...)
+	followers := others(nodes, leader)
+	net.oneWay(followers, leader)
+	write(t, 1, followers...)
+}
+
+// blockedMessages holds back one kind of messages to a node, until the test ends.
+type blockedMessages struct {
+	ctx  context.Context
+	kind transport.MessageKind
+	to   atomic.Pointer[node]
+}
+
+func (b *blockedMessages) Request(m transport.Message) error {
+	if to := b.to.Load(); to != nil && m.Kind == b.kind && string(m.ToID) == to.NodeID() {
+		<-b.ctx.Done()
+		return b.ctx.Err()
+	}
+	return nil
+}
+
+func (*blockedMessages) Response(transport.Message) error { return nil }
+
+func TestTransferLeadership_SurvivesFrozenTarget(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []transport.MessageKind{transport.KindTimeoutNow, transport.KindAppendEntries} {
+		t.Run(string(kind), func(t *testing.T) {
+			t.Parallel()
+			blocked := &blockedMessages{ctx: t.Context(), kind: kind}
+			nodes, leader := startConfigured(t, func(n *node) { n.raft = blocked })
+			target := others(nodes, leader)[0]
+			blocked.to.Store(target)
+			write(t, 2, nodes...)
+			for range 3 {
+				_ = leader.TransferLeadership(t.Context(), target.NodeID()) // fails, unless an election interferes
+				write(t, 1, nodes...)
+			}
+		})
+	}
+}
+
+func TestRemoveMember_LeaderWithTombstoneStepsDown(t *testing.T) {
+	t.Parallel()
+	nodes := bootstrapped(t, nil)
+	var leader *node
+	eventuallySucceeds(t, "the leader's own tombstone", func() error {
+		leader = leaderOf(t, nodes...)
+		return cluster.BeginRemoval(t.Context(), leader.Cluster, leader.NodeID())
+	})
+	write(t, 1, others(nodes, leader)...)
 }

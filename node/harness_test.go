@@ -241,15 +241,13 @@ func testLogger(t *testing.T, name string) *slog.Logger {
 // testNetwork connects the nodes of a test and can partition them.
 type testNetwork struct {
 	mu    sync.Mutex
-	cuts  map[[2]int]bool
+	cuts  map[[2]int]bool // by source and destination
 	conns map[[2]int]map[net.Conn]struct{}
 }
 
 func newTestNetwork() *testNetwork {
 	return &testNetwork{cuts: map[[2]int]bool{}, conns: map[[2]int]map[net.Conn]struct{}{}}
 }
-
-func pair(a, b int) [2]int { return [2]int{min(a, b), max(a, b)} }
 
 // dialer opens the connections of node src.
 func (w *testNetwork) dialer(src int, addrs []string) func(context.Context, string) (net.Conn, error) {
@@ -260,7 +258,7 @@ func (w *testNetwork) dialer(src int, addrs []string) func(context.Context, stri
 				dst = i
 			}
 		}
-		p := pair(src, dst)
+		p := [2]int{src, dst}
 		w.mu.Lock()
 		cut := w.cuts[p]
 		w.mu.Unlock()
@@ -286,9 +284,15 @@ func (w *testNetwork) dialer(src int, addrs []string) func(context.Context, stri
 }
 
 func (w *testNetwork) cut(a, b int) {
+	w.cutDials(a, b)
+	w.cutDials(b, a)
+}
+
+// cutDials cuts only the connections that src opens to dst.
+func (w *testNetwork) cutDials(src, dst int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p := pair(a, b)
+	p := [2]int{src, dst}
 	w.cuts[p] = true
 	for conn := range w.conns[p] {
 		conn.Close()

@@ -2,10 +2,14 @@ package node_test
 
 import (
 	"context"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -63,4 +67,39 @@ func TestStuckLeader_YieldsAndIsNotReady(t *testing.T) {
 	c.awaitReady(other)
 	release()
 	c.awaitReady(lead)
+}
+
+func TestReady_FollowerThatCannotConnectToLeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	follower := (c.leader() + 1) % 3
+	for other := range c.nodes {
+		c.nets.cutDials(follower, other)
+	}
+	testutil.Eventually(t, "the follower to be unready", func() bool {
+		err := c.nodes[follower].CheckServing()
+		return err != nil && strings.Contains(err.Error(), "cannot connect to the leader")
+	})
+	c.heal()
+	c.awaitReady(follower)
+}
+
+// A slow name lookup exceeds the dial timeout for calls, but not that of Raft.
+func TestYield_LeaderCanDialOnlyForRaft(t *testing.T) {
+	t.Parallel()
+	var slow [3]atomic.Bool
+	c := startCluster(t, 3, func(i int, config *node.Config) {
+		dial := config.Cluster.Faults.Dial
+		config.Cluster.Faults.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			if deadline, _ := ctx.Deadline(); slow[i].Load() && time.Until(deadline) < 3*electionTimeout {
+				return nil, context.DeadlineExceeded
+			}
+			return dial(ctx, address)
+		}
+	})
+	leader := c.leader()
+	slow[leader].Store(true)
+	c.isolate(leader)
+	c.heal()
+	testutil.Eventually(t, "another leader", func() bool { return c.leader() != leader })
 }

@@ -677,7 +677,7 @@ type Label = string
 
 // LeaderTransfer defines model for LeaderTransfer.
 type LeaderTransfer struct {
-	// ID The id of a voter. Default: the most up-to-date voter.
+	// ID The id of a voter. Default: an up-to-date voter.
 	ID string `json:"id,omitempty,omitzero"`
 }
 

@@ -1132,16 +1132,17 @@ func (x *InviteResponse) GetNodeId() string {
 
 // Stats reports a node's term and log position.
 type Stats struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	LastIndex     uint64                 `protobuf:"varint,2,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	LastTerm      uint64                 `protobuf:"varint,3,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
-	AppliedIndex  uint64                 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`           // the node is about to stop
-	BusyUs        int64                  `protobuf:"varint,6,opt,name=busy_us,json=busyUs,proto3" json:"busy_us,omitempty"` // time spent appending and applying since the node started
-	Yielded       bool                   `protobuf:"varint,7,opt,name=yielded,proto3" json:"yielded,omitempty"`             // the node has recently given up leadership because it was slow
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Term              uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	LastIndex         uint64                 `protobuf:"varint,2,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	LastTerm          uint64                 `protobuf:"varint,3,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
+	AppliedIndex      uint64                 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	Draining          bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`                                            // the node is about to stop
+	BusyUs            int64                  `protobuf:"varint,6,opt,name=busy_us,json=busyUs,proto3" json:"busy_us,omitempty"`                                  // time spent appending and applying since the node started
+	Yielded           bool                   `protobuf:"varint,7,opt,name=yielded,proto3" json:"yielded,omitempty"`                                              // the node has recently given up leadership because it was slow
+	LeaderUnreachable bool                   `protobuf:"varint,8,opt,name=leader_unreachable,json=leaderUnreachable,proto3" json:"leader_unreachable,omitempty"` // the node follows the leader of its term, but cannot connect to it
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Stats) Reset() {
@@ -1219,6 +1220,13 @@ func (x *Stats) GetBusyUs() int64 {
 func (x *Stats) GetYielded() bool {
 	if x != nil {
 		return x.Yielded
+	}
+	return false
+}
+
+func (x *Stats) GetLeaderUnreachable() bool {
+	if x != nil {
+		return x.LeaderUnreachable
 	}
 	return false
 }
@@ -1368,7 +1376,7 @@ const file_cluster_proto_rawDesc = "" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12!\n" +
 	"\fpeer_address\x18\x03 \x01(\tR\vpeerAddress\")\n" +
 	"\x0eInviteResponse\x12\x17\n" +
-	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\xcb\x01\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\xfa\x01\n" +
 	"\x05Stats\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
@@ -1377,7 +1385,8 @@ const file_cluster_proto_rawDesc = "" +
 	"\rapplied_index\x18\x04 \x01(\x04R\fappliedIndex\x12\x1a\n" +
 	"\bdraining\x18\x05 \x01(\bR\bdraining\x12\x17\n" +
 	"\abusy_us\x18\x06 \x01(\x03R\x06busyUs\x12\x18\n" +
-	"\ayielded\x18\a \x01(\bR\ayielded\"\x9c\x01\n" +
+	"\ayielded\x18\a \x01(\bR\ayielded\x12-\n" +
+	"\x12leader_unreachable\x18\b \x01(\bR\x11leaderUnreachable\"\x9c\x01\n" +
 	"\rChangeRequest\x12=\n" +
 	"\x04kind\x18\x01 \x01(\x0e2).hydrastore.cluster.v1.ChangeRequest.KindR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"<\n" +

@@ -84,7 +84,7 @@ groups:
         expr: increase(hydrastore_leader_yields_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gave up leadership, because it was stuck or slow."
+          summary: "{{ $labels.instance }} gave up leadership, because it was stuck, slow or unreachable."
           description: Check its disk and CPU. Another node leads now.
 
       - alert: HydrastoreSessionLimit

@@ -18,7 +18,7 @@ type Cluster interface {
 	// Reseal re-encrypts, under the current passphrase, the values that earlier passphrases sealed. It processes one page
 	// of the sessions after cursor.
 	Reseal(ctx context.Context, c Call, cursor string) (session.ResealResult, error)
-	// TransferLeadership makes nodeID the leader; "" = the most up-to-date voter.
+	// TransferLeadership makes nodeID the leader; "" = an up-to-date voter.
 	TransferLeadership(ctx context.Context, c Call, nodeID string) (session.ResponseMeta, error)
 }
 

@@ -87,7 +87,7 @@ func (s *ClusterService) RemoveMember(
 	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.RemoveMember(ctx, nodeID) })
 }
 
-// TransferLeadership makes nodeID the leader; "" selects the most up-to-date voter. It requires role admin and works on
+// TransferLeadership makes nodeID the leader; "" selects an up-to-date voter. It requires role admin and works on
 // every node.
 func (s *ClusterService) TransferLeadership(
 	ctx context.Context, c contract.Call, nodeID string,

@@ -56,7 +56,8 @@ func (l *Log) collectRaftMetrics(out metric.SampleWriter) {
 	out.Gauge("raft_commit_index", "Last index known to be committed.", float64(l.cluster.CommitIndex()))
 	out.Gauge("raft_applied_index", "Last index applied.", float64(l.cluster.AppliedIndex()))
 	out.Gauge("raft_leader", "1 when this node leads.", boolToFloat(l.leader.epoch.Load() != 0))
-	out.Counter("leader_yields_total", "How often this node gave up leadership because it was stuck or slow.",
+	out.Counter("leader_yields_total",
+		"How often this node gave up leadership because it was stuck, slow or unreachable.",
 		float64(l.cluster.Yields()))
 	out.Gauge("members", "Members of the cluster.", float64(len(l.cluster.Members())))
 	out.Gauge("members_alive", "Members that respond to the leader; 1 on a node without leader contact.",

@@ -15,6 +15,12 @@ func (l *Log) Ready() error {
 	if hung := l.cluster.CheckHungDisk(); hung != nil {
 		return errHungDisk(hung)
 	}
+	if l.cluster.IsLeaderUnreachable() {
+		return &session.Error{
+			Code: session.CodeNoQuorum, RetryAfter: contract.ElectionRetryAfter,
+			Message: "this node cannot connect to the leader; check firewalls and the leader's peer.advertise",
+		}
+	}
 	if stalled := l.cluster.StalledFor(); stalled > l.config.RequestTimeout {
 		return &session.Error{
 			Code: session.CodeUnavailable, RetryAfter: contract.ElectionRetryAfter,

@@ -124,7 +124,7 @@ func (p *Program) clusterRemoveMemberCommand() *cobra.Command {
 func (p *Program) transferLeadershipCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "transfer [ID|NAME]", Short: "Transfer leadership to another member", Args: cobra.MaximumNArgs(1),
-		Long:              `Transfers leadership to the given member, or to the most up-to-date one. Requests wait briefly; none fails.`,
+		Long:              `Transfers leadership to the given member, or to an up-to-date one. Requests wait briefly; none fails.`,
 		ValidArgsFunction: p.completeName(memberNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
