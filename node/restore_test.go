@@ -200,10 +200,9 @@ func testRestoresAtOnce(t *testing.T, third bool) {
 func TestRestore_RetryAfterFailure(t *testing.T) {
 	t.Parallel()
 	c := startLostLeader(t)
-	requester, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		_, err := c.restore(requester, c.leads)
+		_, err := c.restore(t.Context(), c.leads)
 		ended <- err
 	}()
 	select {
@@ -211,7 +210,7 @@ func TestRestore_RetryAfterFailure(t *testing.T) {
 	case err := <-ended:
 		t.Fatalf("ended before the leader was lost: %v", err)
 	}
-	stop()
+	c.nodes[c.leads].Manager.Close() // as at a shutdown
 	if err := <-ended; err == nil || !strings.Contains(err.Error(), "rejects requests until one succeeds. Repeat it") {
 		t.Errorf("the lost leader returned %v", err)
 	}
@@ -234,4 +233,51 @@ func TestRestore_RetryAfterFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.wantAllRestored(restored)
+}
+
+func TestRestore_ContinuesWithoutItsCaller(t *testing.T) {
+	t.Parallel()
+	c := startLostLeader(t)
+	caller, disconnect := context.WithCancel(t.Context())
+	go func() {
+		<-c.lost
+		disconnect()
+	}()
+	restored, err := c.restore(caller, (c.leads+1)%3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.wantAllRestored(restored)
+}
+
+func TestRestore_DoesNotWaitForSealKeysOfFailedNode(t *testing.T) {
+	t.Parallel()
+	var fail atomic.Pointer[func(node int)]
+	c := startCluster(t, 3, func(i int, config *node.Config) {
+		withSealing(sealingWith(firstPassphrase))(i, config)
+		config.Cluster.Faults.Apply = func() {
+			if f := fail.Load(); f != nil {
+				(*f)(i)
+			}
+		}
+	})
+	leader := c.leader()
+	follower := (leader + 1) % 3
+	sealed := values("token", "7")
+	_, user := c.sealedSession(leader, sealed)
+	file := c.backup(leader)
+	isolate := sync.OnceFunc(func() { c.isolate(follower) })
+	fail.Store(new(func(node int) {
+		if node == leader && c.nodes[leader].SessionCount() == 0 { // the restore has dropped the state
+			isolate()
+		}
+	}))
+	c.mustRestore(leader, file)
+	c.wantSealed(leader, user, sealed)
+	c.heal()
+	testutil.Eventually(t, "the follower to open the value", func() error {
+		_, err := c.nodes[follower].Peek(t.Context(), user)
+		return err
+	})
+	c.wantSealed(follower, user, sealed)
 }

@@ -43,9 +43,17 @@ type Manager struct {
 	fsm     *fsm.Machine
 	log     core.Log
 	backups chan struct{} // semaphore of the backups being written
+
+	closed context.Context // done after Close
+	close  context.CancelFunc
 }
 
 // New returns a Manager that reads from m, and uses requests and l to access the replicated log.
 func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Manager {
-	return &Manager{config: c, core: requests, fsm: m, log: l, backups: make(chan struct{}, maxBackups)}
+	manager := &Manager{config: c, core: requests, fsm: m, log: l, backups: make(chan struct{}, maxBackups)}
+	manager.closed, manager.close = context.WithCancel(context.Background())
+	return manager
 }
+
+// Close interrupts the restores in progress.
+func (m *Manager) Close() { m.close() }

@@ -133,7 +133,9 @@ func (m *Manager) submitAndApply(ctx context.Context, c *fsmpb.Command) (*fsmpb.
 const sealKeysPoll = 100 * time.Millisecond
 
 // awaitSealKeysOnAllNodes waits until every member can open the restored sealed values.
-func (m *Manager) awaitSealKeysOnAllNodes(ctx context.Context) error {
+func (m *Manager) awaitSealKeysOnAllNodes(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	for {
 		err := m.checkSealKeysOnAllNodes()
 		if err == nil {

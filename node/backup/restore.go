@@ -14,9 +14,12 @@ import (
 )
 
 const (
-	// restoreTimeout is how long a restore waits for a quorum, or for nodes to derive the seal keys.
+	// restoreTimeout is how long a restore waits for a quorum, and a migration for nodes to derive the seal keys.
 	restoreTimeout    = 5 * time.Minute
 	restoreRetryDelay = 100 * time.Millisecond
+	// sealKeysGrace is how long a restore waits for nodes to derive the seal keys. Each has done so within a request
+	// timeout before the restore, so a node that takes longer has failed since.
+	sealKeysGrace = 10 * time.Second
 	// restorePrefetch is how many commands are prepared while another one is in flight.
 	restorePrefetch = 2
 )
@@ -41,11 +44,15 @@ type backupRestorer struct {
 	regained []session.RegainedAccess // set by run
 }
 
-func (r *backupRestorer) run(ctx context.Context) error {
+// run continues without its caller once the state is dropped, because the cluster would stay closed. The target of a
+// migration stays closed either way.
+func (r *backupRestorer) run(caller context.Context) error {
+	ctx := caller
 	if r.migration == "" {
+		ctx = r.manager.closed
 		r.regained = r.content.RegainedAccess(r.manager.fsm)
 	}
-	into, err := r.begin(ctx)
+	into, err := r.begin(ctx, caller.Err)
 	if err != nil || r.migration == session.MigrationCheck {
 		return err
 	}
@@ -58,7 +65,11 @@ func (r *backupRestorer) run(ctx context.Context) error {
 		err = r.finish(ctx)
 	}
 	if err != nil {
-		return r.abortedError(err)
+		err = r.abortedError(err)
+		if caller.Err() != nil {
+			r.manager.config.Logger.Error("a restore has failed after its client disconnected", "error", err)
+		}
+		return err
 	}
 	if r.migration == "" {
 		r.manager.config.Logger.Info("backup restored; the cluster serves again")
@@ -82,12 +93,18 @@ func (r *backupRestorer) abortedError(err error) error {
 }
 
 // begin checks that all nodes can open the backup's sealed values, then enters the restoring phase and returns its
-// state.
-func (r *backupRestorer) begin(ctx context.Context) (fsm.MigrationStatus, error) {
+// state. An error of callerErr ends it, unless the cluster may already have dropped its state.
+func (r *backupRestorer) begin(ctx context.Context, callerErr func() error) (fsm.MigrationStatus, error) {
 	m := r.manager
+	mayHaveBegun := false
 	err := r.retry(ctx, func(ctx context.Context) error {
-		if err := m.config.Sealing.CheckKeysOnNodes(ctx, r.seals); err != nil {
-			return err
+		if !mayHaveBegun {
+			if err := callerErr(); err != nil {
+				return err
+			}
+			if err := m.config.Sealing.CheckKeysOnNodes(ctx, r.seals); err != nil {
+				return err
+			}
 		}
 		if _, err := m.core.AwaitReadAllowingMigration(ctx, contract.Call{}); err != nil {
 			return err
@@ -98,13 +115,16 @@ func (r *backupRestorer) begin(ctx context.Context) (fsm.MigrationStatus, error)
 			return m.fsm.CheckImport(begin.GetBeginImport())
 		case r.inProgress(): // an earlier attempt succeeded but its response was lost
 			return nil
+		case !mayHaveBegun && callerErr() != nil:
+			return callerErr()
 		}
 		_, _, err := m.submitAndApply(ctx, begin)
+		mayHaveBegun = mayHaveBegun || session.CodeOf(err) == session.CodeOutcomeUnknown
 		return err
 	})
 	into := m.fsm.MigrationStatus()
 	into.RestoreNumber = r.history + 1 // if another restore has begun since, the state machine rejects this one's commands
-	return into, err
+	return into, contract.AsError("begin the restore", err)
 }
 
 // inProgress reports whether the cluster is in the restoring phase of this restore.
@@ -145,11 +165,11 @@ func (r *backupRestorer) sendRecords(ctx context.Context, into fsm.MigrationStat
 
 // finish waits until every member can open the sealed values, then reopens the cluster.
 func (r *backupRestorer) finish(ctx context.Context) error {
-	waiting, cancel := context.WithTimeout(ctx, restoreTimeout)
-	defer cancel()
-	if err := r.manager.awaitSealKeysOnAllNodes(waiting); err != nil || r.migration != "" {
-		// a migration's finish step does the rest
-		return err
+	if r.migration != "" { // its finish step does the rest
+		return r.manager.awaitSealKeysOnAllNodes(ctx, restoreTimeout)
+	}
+	if r.manager.awaitSealKeysOnAllNodes(ctx, sealKeysGrace) != nil && ctx.Err() == nil {
+		r.manager.config.Logger.Warn("a node has not derived the restored seal keys; reopening the cluster without it")
 	}
 	err := r.submitCommandWithRetry(ctx, r.content.FinishImportCommand())
 	if session.CodeOf(err) == session.CodeExists {

@@ -38,6 +38,7 @@ func (s *Services) Flush(ctx context.Context) {
 
 // Close stops background work and closes the authenticators. No request may be in flight.
 func (s *Services) Close() {
+	s.Manager.Close()
 	s.kv.Close()
 	s.passwords.Close()
 }

@@ -24,7 +24,8 @@ func (p *Program) restoreCommand() *cobra.Command {
 The cluster may be empty or in use.
 
 The node verifies the whole file before it changes anything. The cluster is then unavailable until the restore is
-complete. If a restore is interrupted, repeat it; it starts over. - is standard input.
+complete. It continues if you interrupt the command. If the restore or that node fails, repeat the command; it
+starts over. - is standard input.
 
 A backup can contain sessions that were revoked later. --sessions=keep makes their keys valid again; --sessions=drop
 omits all sessions, but keeps application keys. The time since the backup counts as idle time, unless --extend is
@@ -100,8 +101,8 @@ func explainRestoreError(name string, err error) error {
 	var coded *session.Error
 	if session.CodeOf(err) == session.CodeOutcomeUnknown {
 		return fmt.Errorf(
-			"the restore may have been interrupted, which leaves the cluster unavailable. Repeat the command on any node; it "+
-				"starts over. Cause: %w",
+			"the restore may be continuing; see the node's log. If that node has stopped, the cluster stays unavailable. "+
+				"Repeat the command on any node in that case; it starts over. Cause: %w",
 			err,
 		)
 	}
