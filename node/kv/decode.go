@@ -2,7 +2,10 @@ package kv
 
 import (
 	"context"
+	"fmt"
+	"runtime/debug"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
@@ -36,7 +39,8 @@ func (s *Service) newValueDecoder(ctx context.Context, application string) value
 
 // decode calls read with content, within the request's allowance. If that does not suffice, it waits for a slot for
 // large values and calls read again, so that waiting requests hold no decoded objects. Errors: errValueTooComplex,
-// after which read has seen unreadable content, and CodeOverloaded, after which the caller must discard its results.
+// after which read has seen unreadable content; CodeOverloaded and CodeInternal, after which the caller must discard
+// its results.
 func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile.RedisKeyContent)) error {
 	if complete, err := d.decodeWithinAllowance(content, read); complete || err != nil {
 		return err
@@ -54,13 +58,13 @@ func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile
 	}
 	defer release()
 	budget := payload.NewBudget(d.ctx, profile.MaxDecodeBytes)
-	done := make(chan struct{})
+	done := make(chan error)
 	go func() { // a deeply nested value grows the stack, which a connection's goroutine would keep
-		defer close(done)
-		read(content.WithBudget(budget))
+		done <- readOrRecover(content.WithBudget(budget), read)
 	}()
-	<-done
-	switch {
+	switch err := <-done; {
+	case err != nil:
+		return err
 	case d.ctx.Err() != nil:
 		return fairqueue.ErrOverloaded(largeDecodes)
 	case budget.Exhausted():
@@ -81,7 +85,18 @@ func (d *valueDecoder) decodeWithinAllowance(
 	}
 	defer release()
 	budget := payload.NewBudget(d.ctx, d.allowance)
-	read(content.WithBudget(budget))
+	err = readOrRecover(content.WithBudget(budget), read)
 	d.allowance = budget.Remaining()
-	return !budget.Exhausted(), nil
+	return !budget.Exhausted(), err
+}
+
+// readOrRecover turns a decoder's panic into an error. Every node decodes a stored value, so it would stop them all.
+func readOrRecover(content profile.RedisKeyContent, read func(profile.RedisKeyContent)) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = contract.ErrInternal("decode a session value", fmt.Errorf("panic: %v\n%s", cause, debug.Stack()))
+		}
+	}()
+	read(content)
+	return nil
 }

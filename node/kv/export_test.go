@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/profile"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 )
@@ -160,4 +161,20 @@ func ClassifierOfCurrentSettings(t *testing.T, k contract.Keyspace) func() any {
 		}
 		return c
 	}
+}
+
+// Decode decodes a value as a request of k does.
+func Decode(k contract.Keyspace, read func(profile.RedisKeyContent)) error {
+	app := k.(*connKeyspace)
+	decoder := app.service.newValueDecoder(context.Background(), app.name)
+	return decoder.decode(profile.RedisKeyContent{}, read)
+}
+
+// EncodeWatch runs only the first step of WATCH.
+func EncodeWatch(ctx context.Context, k contract.Keyspace, keys []string) error {
+	app := k.(*connKeyspace)
+	ctx, cancel := app.service.core.WithTimeout(ctx)
+	defer cancel()
+	_, err := app.encodeWatch(ctx, 0, keys)
+	return err
 }

@@ -75,6 +75,9 @@ func TestProcessors_LimitManyWatchedKeys(t *testing.T) {
 			if _, err := shop.Watch(t.Context(), 0, make([]string, keys)); session.CodeOf(err) != want {
 				t.Errorf("WATCH of %d keys: got %v, want %q", keys, err, want)
 			}
+			if err := kv.EncodeWatch(t.Context(), shop, make([]string, keys)); session.CodeOf(err) != want {
+				t.Errorf("encoding a WATCH of %d keys: got %v, want %q", keys, err, want)
+			}
 			results := shop.Exec(t.Context(), []contract.Transaction{{Watches: make([]contract.WatchedKey, keys)}})
 			if err := results[0].Err; session.CodeOf(err) != want {
 				t.Errorf("EXEC after %d keys: got %v, want %q", keys, err, want)

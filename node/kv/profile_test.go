@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/profile"
 	"github.com/hydrastore/hydrastore/node/kv"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -51,4 +52,13 @@ func TestProfileChange_WriteCatchesUpBeforeItsRetry(t *testing.T) {
 			t.Errorf("got %d read indexes, want 1", got)
 		}
 	})
+}
+
+func TestDecode_PanicFailsOnlyItsRequest(t *testing.T) {
+	t.Parallel()
+	_, k := newServerWithApplication(t)
+	err := kv.Decode(k, func(profile.RedisKeyContent) { panic("a bug in a decoder") })
+	if session.CodeOf(err) != session.CodeInternal {
+		t.Errorf("got %v, want an internal error", err)
+	}
 }

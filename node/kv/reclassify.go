@@ -145,6 +145,9 @@ func (s *Service) decodeStoredValue(
 		switch {
 		case err == nil || errors.Is(err, errValueTooComplex):
 			return nil
+		case session.CodeOf(err) == session.CodeInternal: // or every pass would end at this key
+			s.config.Logger.Error("a key cannot be reclassified", "application", application, "error", errors.Unwrap(err))
+			return nil
 		case attempt == maxDecodeAttempts || ctx.Err() != nil:
 			return err
 		}
