@@ -89,6 +89,7 @@ type policyScope struct {
 	countPermanent bool // include permanent sessions
 }
 
+// policies avoids p.policy+1, which overflows for the last index.
 func (p policyScope) policies() []*policy { return p.s.policies.byIndex[p.policy:][:1] }
 
 func (p policyScope) has(r *sessionRec) bool {

@@ -75,6 +75,10 @@ func (b *Writer) Write(kind RecordKind, r Record) bool {
 	}
 	size := r.SizeVT()
 	b.buf = binary.AppendUvarint(b.buf, uint64(size))
+	if len(b.buf)-headBytes+size > maxBytes { // Read would reject the snapshot, after it has replaced the log
+		b.err = fmt.Errorf("a record of kind %v and %d bytes exceeds a snapshot's block", kind, size)
+		return false
+	}
 	b.buf = slices.Grow(b.buf, size)[:len(b.buf)+size]
 	_, b.err = r.MarshalToSizedBufferVT(b.buf[len(b.buf)-size:])
 	return b.err == nil
