@@ -11,6 +11,7 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback" // root certificates for systems without any, such as the container image
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/auth"
 )
 
 // version and commit are set by the linker for releases and the image. Other builds use the build info.
@@ -24,6 +25,7 @@ func run() int {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	go tuneGC(ctx)
+	auth.LimitDirectoryResponseDepth()
 	program := cli.Program{
 		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Version: version,
 		Commit: commit, Notify: notifySystemd, LimitMemory: setMemoryLimit,

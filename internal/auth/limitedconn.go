@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync/atomic"
 
+	ber "github.com/go-asn1-ber/asn1-ber"
+
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -13,6 +15,14 @@ import (
 // for maxGroups direct and as many nested groups with names of 200 bytes. Decoded, short values take many times their
 // size.
 const maxLookupBytes = 512 << 10
+
+// maxResponseDepth limits the nesting of a directory's responses, for which RFC 4511 needs six levels. The decoder's
+// memory grows with the depth, so maxLookupBytes alone does not bound it.
+const maxResponseDepth = 16
+
+// LimitDirectoryResponseDepth applies to the whole process, because the decoder has no setting for one connection. Call
+// it before any directory is used.
+func LimitDirectoryResponseDepth() { ber.MaxNestingDepth = maxResponseDepth }
 
 // errIncompleteLookup means that a limit has hidden whether a user is enabled and allowed.
 var errIncompleteLookup = errors.New("the lookup is incomplete")
