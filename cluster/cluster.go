@@ -67,8 +67,8 @@ type Cluster struct {
 
 	pendingProposals atomic.Int64 // entries passed to Raft whose outcome is not known yet
 	appending        busyMeter
-	stalledFor       atomic.Int64  // a time.Duration; see StalledFor
-	unreachableTerm  atomic.Uint64 // whose leader this node cannot connect to; 0 = none
+	stalledFor       atomic.Int64 // a time.Duration; see StalledFor
+	leaderOutage     atomic.Pointer[leaderOutage]
 	yields           atomic.Uint64
 	yieldedAt        atomic.Pointer[time.Time] // nil if this node has never yielded for lack of progress
 

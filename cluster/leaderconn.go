@@ -15,36 +15,46 @@ import (
 // follower dials. A firewall or a wrong address can prevent only the latter. Slow or rejected calls do not count, so
 // that overload causes no election.
 
-// IsLeaderUnreachable reports whether this node follows a leader to which it has been unable to connect for about four
-// election timeouts, and at least 2 s. It never blocks.
-func (c *Cluster) IsLeaderUnreachable() bool {
-	term := c.unreachableTerm.Load()
-	return term != 0 && term == c.Term()
+// leaderOutage is a series of rounds in which a follower has had no connection to the leader of a term.
+type leaderOutage struct {
+	term   uint64
+	rounds int
 }
 
-// watchLeaderConnection maintains the result of IsLeaderUnreachable.
+// leaderOutageRounds returns the rounds of the present outage, or 0.
+func (c *Cluster) leaderOutageRounds() int {
+	outage := c.leaderOutage.Load()
+	if outage == nil || outage.term != c.Term() {
+		return 0
+	}
+	return outage.rounds
+}
+
+// LeaderUnreachableFor returns for how long this node has followed a leader to which it cannot connect, in steps of an
+// election timeout or at least 500 ms. It never blocks.
+func (c *Cluster) LeaderUnreachableFor() time.Duration {
+	return time.Duration(c.leaderOutageRounds()) * c.progressRound()
+}
+
+// watchLeaderConnection maintains c.leaderOutage.
 func (c *Cluster) watchLeaderConnection(ctx context.Context) {
 	ticker := time.NewTicker(c.progressRound())
 	defer ticker.Stop()
-	var term uint64
-	failedRounds := 0 // in term, consecutively
 	for {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
+		outage := leaderOutage{term: c.Term(), rounds: c.leaderOutageRounds() + 1}
 		_, leader := c.raft.Load().LeaderWithID()
 		err := c.connectTo(ctx, string(leader))
-		if err == nil || term != c.Term() {
-			term = c.Term()
-			failedRounds = 0
-			c.unreachableTerm.Store(0)
+		if err == nil {
+			c.leaderOutage.Store(nil)
 			continue
 		}
-		failedRounds++
-		if failedRounds == roundsBeforeYield {
-			c.unreachableTerm.Store(term)
+		c.leaderOutage.Store(&outage)
+		if outage.rounds == roundsBeforeYield {
 			c.log.Warn("cannot connect to the leader; check firewalls and its peer.advertise", "error", err)
 		}
 	}
@@ -81,7 +91,7 @@ func (c *Cluster) watchQuorumConnections(ctx context.Context) {
 		failedRounds++
 		if failedRounds%roundsBeforeYield == 0 {
 			const reason = "this node cannot open connections to the others; check its DNS and certificate"
-			c.yieldLeadership(ctx, c.pickNextLeader(c.voterIDs()), reason)
+			c.yieldByTransfer(ctx, c.otherVoterIDs(), reason)
 		}
 	}
 }

@@ -160,7 +160,7 @@ func (c *Cluster) raftStats(r *raft.Raft) *clusterpb.Stats {
 	return &clusterpb.Stats{
 		Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.Load(), Draining: c.draining.Load(),
 		BusyUs: (c.appending.total() + c.fsm.busy.total()).Microseconds(), Yielded: c.hasYieldedRecently(),
-		LeaderUnreachable: c.IsLeaderUnreachable(),
+		LeaderUnreachable: c.leaderOutageRounds() >= roundsBeforeYield,
 	}
 }
 

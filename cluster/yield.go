@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 )
 
 // Raft sends heartbeats from their own goroutines, so it never replaces a leader that is stuck or slow. Such a leader
@@ -16,6 +17,9 @@ const (
 	minProgressRound = 500 * time.Millisecond
 	// yieldCooldown is how long a node that has yielded for lack of progress is no successor of a slow leader.
 	yieldCooldown = 10 * time.Minute
+	// A leader that seems unreachable yields at a limited rate. Its followers may be at fault, and unable to take over.
+	unreachableYieldBurst    = 3
+	unreachableYieldInterval = time.Minute
 )
 
 // StalledFor returns for how long this node has been the leader with entries waiting and none applied. It never blocks.
@@ -38,6 +42,7 @@ func (c *Cluster) progressRound() time.Duration { return max(minProgressRound, c
 func (c *Cluster) watchProgress(ctx context.Context) {
 	round := c.progressRound()
 	var tracker progressTracker
+	handovers := rate.NewLimiter(rate.Every(unreachableYieldInterval), unreachableYieldBurst)
 	for {
 		select {
 		case <-time.After(round):
@@ -63,9 +68,9 @@ func (c *Cluster) watchProgress(ctx context.Context) {
 		case successor != "" && !tracker.isDeposed():
 			c.yieldedAt.Store(new(time.Now()))
 			c.yieldLeadership(ctx, successor, "this node is stuck or much slower than the others; check its disk and CPU")
-		case disconnected != "" && !c.hasYieldedRecently(): // the followers may be at fault, and unable to take over
-			c.yieldedAt.Store(new(time.Now()))
-			c.yieldLeadership(ctx, disconnected, "the others cannot connect to this node; check firewalls and peer.advertise")
+		case disconnected != "" && handovers.Allow():
+			const reason = "the others cannot connect to this node; check firewalls and its peer.advertise"
+			c.yieldByTransfer(ctx, []string{disconnected}, reason)
 		}
 	}
 }
@@ -102,6 +107,18 @@ func (c *Cluster) yieldLeadership(ctx context.Context, id, reason string) {
 	select { // wait for the election
 	case <-time.After(c.cfg.ElectionTimeout):
 	case <-ctx.Done():
+	}
+}
+
+// yieldByTransfer is yieldLeadership for a leader that still replicates. It pauses the writes, or another voter would
+// soon have a longer log than the successor, and deny it the vote.
+func (c *Cluster) yieldByTransfer(ctx context.Context, voters []string, reason string) {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	c.yields.Add(1)
+	c.log.Warn("transferring leadership because " + reason)
+	if err := c.transferLeadershipToAny(ctx, voters); err != nil {
+		c.log.Warn("the leadership transfer failed; retrying", "error", err)
 	}
 }
 

@@ -165,6 +165,9 @@ func TestYield_FollowersCannotConnectToLeader(t *testing.T) {
 	nodes := bootstrapped(t, net)
 	leader := leaderOf(t, nodes...)
 	followers := others(nodes, leader)
+	var writing sync.WaitGroup
+	t.Cleanup(writing.Wait)
+	writing.Go(func() { proposeWhileLeading(t.Context(), leader) })
 	net.oneWay(followers, leader)
 	write(t, 1, followers...)
 }

@@ -71,7 +71,7 @@ func TestStuckLeader_YieldsAndIsNotReady(t *testing.T) {
 
 func TestReady_FollowerThatCannotConnectToLeader(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, nil)
+	c := startCluster(t, 3, func(_ int, config *node.Config) { config.RequestTimeout = 5 * time.Second })
 	follower := (c.leader() + 1) % 3
 	for other := range c.nodes {
 		c.nets.cutDials(follower, other)

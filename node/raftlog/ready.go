@@ -15,7 +15,7 @@ func (l *Log) Ready() error {
 	if hung := l.cluster.CheckHungDisk(); hung != nil {
 		return errHungDisk(hung)
 	}
-	if l.cluster.IsLeaderUnreachable() {
+	if l.cluster.LeaderUnreachableFor() >= l.config.RequestTimeout { // requests wait out a shorter outage
 		return &session.Error{
 			Code: session.CodeNoQuorum, RetryAfter: contract.ElectionRetryAfter,
 			Message: "this node cannot connect to the leader; check firewalls and the leader's peer.advertise",
