@@ -19,7 +19,9 @@ const chunkName = "user_script"
 // Limits of a script's source.
 const (
 	maxSourceBytes  = 1 << 20
-	maxTokens       = 20_000    // bounds the parser's stack and the compiler's quadratic search for constants
+	maxTokens       = 20_000    // bounds the parser's stack
+	maxConstants    = 2000      // distinct ones; with maxTokens, it bounds the compiler's searches
+	maxLocals       = 1000      // in scope, for the same reason; Lua 5.1 allows 200 in one function
 	maxFunctions    = 1000      // the compiler allocates large buffers for each
 	maxSyntaxDepth  = 200       // LUAI_MAXCCALLS of Lua 5.1
 	maxUpvalues     = 60        // LUAI_MAXUPVALUES of Lua 5.1
@@ -108,7 +110,8 @@ func (s *Script) compile(body string) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.proto, err = lua.Compile(new(astRewriter).rewriteBlock(chunk), chunkName); err != nil {
+	rewriter := astRewriter{constants: map[string]bool{}}
+	if s.proto, err = lua.Compile(rewriter.rewriteBlock(chunk), chunkName); err != nil {
 		return err
 	}
 	s.validateAndCompactPrototype(s.proto)
@@ -131,9 +134,6 @@ func checkSourceSizeLimits(body string) error {
 // validateAndCompactPrototype validates a function and those in it, releases the compiler's spare capacity, and adds up
 // their size.
 func (s *Script) validateAndCompactPrototype(p *lua.FunctionProto) {
-	if len(p.DbgUpvalues) > maxUpvalues {
-		abortCompile(p.LineDefined, fmt.Sprintf("function has more than %d upvalues", maxUpvalues))
-	}
 	if len(p.Code) > maxInstructions {
 		abortCompile(p.LineDefined, "function is too long")
 	}

@@ -2,6 +2,7 @@ package script_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -24,12 +25,37 @@ func TestCompile_RejectsInvalidSource(t *testing.T) {
 		{strings.Repeat("f() ", 7000), "tokens"},
 		{strings.Repeat("f(function() end) ", 1001), "functions"},
 		{"return " + strings.Repeat("not ", 201) + "1", "syntax levels"},
+		{"return {" + list("'%d'", 2001) + "}", "constants"},
+		{"return {" + list("%d", 2001) + "}", "constants"},
+		{"return {" + list("g%d", 2001) + "}", "constants"},
+		{"return {" + list("g:m%d()", 2000) + "}", "constants"},
+		{strings.Repeat("return function("+list("v%d", 150)+") ", 7) + "return " + strings.Repeat("end ", 7), "in scope"},
+		// The compiler would report the break, so it has not run.
+		{"do break end local " + list("v%d", 61) + " return function() return " + list("v%d", 61) + " end", "upvalues"},
+		{"local " + list("v%d", 61) + " return function() return " + list("function() v%d = 1 end", 61) + " end", "upvalues"},
 	} {
 		_, err := script.Compile(c.source)
 		if e, ok := errors.AsType[keyspace.Error](err); !ok || !strings.Contains(string(e), c.want) {
 			t.Errorf("%.40q: got %v, want %s", c.source, err, c.want)
 		}
 	}
+}
+
+// list formats the numbers below n, separated by commas.
+func list(format string, n int) string {
+	items := make([]string, n)
+	for i := range items {
+		items[i] = fmt.Sprintf(format, i)
+	}
+	return strings.Join(items, ", ")
+}
+
+func TestCompile_AcceptsSourceAtLimits(t *testing.T) {
+	t.Parallel()
+	declared, used := list("v%d", 61), list("v%d", 60)
+	compile(t, "return {"+list("%d", 2000)+", 0}")
+	compile(t, "local "+declared+" return function() f("+used+") f("+used+") end, function() return v60 end")
+	compile(t, "local "+declared+" return function(v60) return "+declared+" end")
 }
 
 func TestScript_ReadOnlyFollowsShebang(t *testing.T) {

@@ -12,7 +12,9 @@ import (
 // forms that gopher-lua compiles differently from Lua 5.1. The names that it introduces are not valid identifiers, so
 // they cannot collide with a script's.
 type astRewriter struct {
-	locals    []string // in scope, including those of enclosing functions
+	locals    []string         // in scope, including those of enclosing functions
+	enclosing []*functionScope // the innermost last; the chunk itself has no upvalues
+	constants map[string]bool
 	depth     int
 	functions int
 }
@@ -24,6 +26,9 @@ func (r *astRewriter) enterNesting(line int) {
 	r.depth++
 	if r.depth > maxSyntaxDepth {
 		abortCompile(line, "chunk has too many syntax levels")
+	}
+	if len(r.locals) > maxLocals {
+		abortCompile(line, fmt.Sprintf("more than %d local variables are in scope", maxLocals))
 	}
 }
 
@@ -102,7 +107,7 @@ func (r *astRewriter) rewriteAssignment(line int, targets, values []ast.Expr) as
 		if field, ok := target.(*ast.AttrGetExpr); ok {
 			loads = append(loads, localDeclaration([]string{object, key}, r.rewriteExprs(field.Object, field.Key)...))
 			stores = append(stores, &ast.FuncCallStmt{Expr: intrinsicCall(line, opSet, identExprs(object, key, value)...)})
-		} else if slices.Contains(r.locals, target.(*ast.IdentExpr).Value) {
+		} else if r.resolve(line, target.(*ast.IdentExpr).Value) {
 			stores = append(stores, &ast.AssignStmt{Lhs: []ast.Expr{target}, Rhs: identExprs(value)})
 		} else {
 			stores = append(stores, &ast.FuncCallStmt{Expr: intrinsicCall(line, opSetGlobal)})
@@ -178,11 +183,19 @@ func (r *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 		}
 		// The compiler may parse a literal many times, and only the hexadecimal form is quick for every value.
 		e.Value = strconv.FormatFloat(n, 'x', -1, 64)
+		r.countConstant(e.Line(), e.Value)
+	case *ast.StringExpr:
+		r.countConstant(e.Line(), e.Value)
+	case *ast.IdentExpr:
+		r.resolve(e.Line(), e.Value)
 	case *ast.AttrGetExpr:
 		e.Object, e.Key = r.rewriteExpr(e.Object), r.rewriteExpr(e.Key)
 	case *ast.FuncCallExpr:
 		e.Func = r.rewriteExpr(e.Func)
-		e.Receiver = r.rewriteExpr(e.Receiver)
+		if e.Receiver != nil {
+			e.Receiver = r.rewriteExpr(e.Receiver)
+			r.countConstant(e.Line(), e.Method)
+		}
 		e.Args = r.rewriteExprs(e.Args...)
 	case *ast.LogicalOpExpr:
 		e.Lhs, e.Rhs = r.rewriteExpr(e.Lhs), r.rewriteExpr(e.Rhs)
@@ -204,14 +217,20 @@ func (r *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 	case *ast.TableExpr:
 		return r.rewriteTable(e)
 	case *ast.FunctionExpr:
-		r.functions++
-		if r.functions > maxFunctions {
-			abortCompile(e.Line(), fmt.Sprintf("script has more than %d functions", maxFunctions))
-		}
-		e.Stmts = r.rewriteBlock(e.Stmts, e.ParList.Names...)
-		return intrinsicCall(e.Line(), opClosure, e)
+		return r.rewriteFunction(e)
 	}
 	return expr
+}
+
+func (r *astRewriter) rewriteFunction(e *ast.FunctionExpr) ast.Expr {
+	r.functions++
+	if r.functions > maxFunctions {
+		abortCompile(e.Line(), fmt.Sprintf("script has more than %d functions", maxFunctions))
+	}
+	r.enclosing = append(r.enclosing, &functionScope{line: e.Line(), firstLocal: len(r.locals)})
+	e.Stmts = r.rewriteBlock(e.Stmts, e.ParList.Names...)
+	r.enclosing = r.enclosing[:len(r.enclosing)-1]
+	return intrinsicCall(e.Line(), opClosure, e)
 }
 
 func (r *astRewriter) rewriteConcat(e *ast.StringConcatOpExpr) ast.Expr {
