@@ -68,6 +68,10 @@ func (c luaCall) throwAt(level int, message string) {
 	c.throw(lua.LString(c.callerPosition(level) + message))
 }
 
+// stringOperandError ends gopher-lua's message for arithmetic on a string and a table whose metamethod is no function.
+// It has then tried to parse the string itself, which makes two copies.
+const stringOperandError = "operation between table and string"
+
 // protectedCall calls the first value on the stack with the others. It replaces the stack with true and the results, or
 // returns the thrown value. It does not catch an exceeded limit.
 func (c luaCall) protectedCall() lua.LValue {
@@ -81,6 +85,7 @@ func (c luaCall) protectedCall() lua.LValue {
 	thrown := c.runProtected(func(inner luaCall) {
 		c.XMoveTo(inner.LState, c.GetTop())
 		inner.Call(inner.GetTop()-1, lua.MultRet)
+		inner.chargeMemoryForItems(max(inner.GetTop()-freeResults, 0), slotCost)
 		results = make([]lua.LValue, inner.GetTop())
 		for i := range results {
 			results[i] = inner.Get(i + 1)
@@ -88,6 +93,9 @@ func (c luaCall) protectedCall() lua.LValue {
 	})
 	message, _ := thrown.(lua.LString)
 	c.chargeMemory(len(message))
+	if strings.HasSuffix(string(message), stringOperandError) {
+		c.chargeMemoryForItems(2, c.allocated) // no string is larger
+	}
 	c.SetTop(0)
 	c.Push(lua.LTrue)
 	c.pushResults(results...)

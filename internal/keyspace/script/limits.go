@@ -35,6 +35,7 @@ const (
 	maxStackSlots = 20_000 // per interpreter state: enough to pass maxValues through a vararg function
 	maxNesting    = 1000   // of replies, JSON, MessagePack and pattern items
 	freeStates    = 4      // interpreter states that are not charged
+	freeResults   = 8      // of a protected call that are not charged
 )
 
 // Estimated sizes in bytes. TestRun_HeapStaysNearMaxBytes compares them with the heap.

@@ -24,6 +24,8 @@ func TestRun_EnforcesMaxBytes(t *testing.T) {
 		"return xpcall(function() s:rep(100) end, function() return 1 end)",
 		"return xpcall(error, function() s:rep(100) end)",
 		"pcall(pcall, pcall, pcall, pcall, type, 1)",
+		"for i = 1, 100 do pcall(unpack, t, 1, 100) end",
+		"setmetatable(t, {__add = 1}) for i = 1, 5 do pcall(function() return t + s end) end",
 	}
 	for _, step := range []string{
 		"local x = s .. s", "s:rep(2)", "s:upper()", "s:reverse()", "s:format()", "s:gsub('b', '')", "s:gmatch('')",
