@@ -3,7 +3,6 @@ package kv
 import (
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -42,11 +41,11 @@ func (r *scriptExecution) compileBySHA(sha string) (*script.Script, error) {
 	if source.Kind != keyspace.KindBulk {
 		return nil, keyspace.Error("NOSCRIPT No matching script. Please use EVAL.")
 	}
-	return r.service.compiled.getOrCompile(source.Str)
+	return r.service.compiled.getOrCompile(r.name, source.Str)
 }
 
 func (r *scriptExecution) compileSource(source string) (*script.Script, error) {
-	compiled, err := r.service.compiled.getOrCompile(source)
+	compiled, err := r.service.compiled.getOrCompile(r.name, source)
 	if sha := script.SHA1(source); err == nil && r.loadScriptSource(sha).IsNull() {
 		r.storeScript(fsm.CacheScriptOperation(sha, source))
 	}
@@ -57,7 +56,7 @@ func (r *scriptExecution) compileSource(source string) (*script.Script, error) {
 func (r *scriptExecution) scriptCommand(name string, args []string) keyspace.Reply {
 	switch {
 	case name == "load" && len(args) == 1:
-		if _, err := r.service.compiled.getOrCompile(args[0]); err != nil {
+		if _, err := r.service.compiled.getOrCompile(r.name, args[0]); err != nil {
 			return keyspace.ErrorReply(err)
 		}
 		sha := script.SHA1(args[0])
@@ -80,35 +79,4 @@ func (r *scriptExecution) scriptCommand(name string, args []string) keyspace.Rep
 	r.Report(session.IncidentUnsupported, "script|"+redactCommandName(name))
 	return errorReply(keyspace.CodeUnsupported + " SCRIPT supports only LOAD, EXISTS and FLUSH, not '" +
 		keyspace.Excerpt(name) + "'")
-}
-
-// maxCompiledBytes bounds a node's cache of compiled scripts.
-const maxCompiledBytes = 16 << 20
-
-// scriptCache maps sources to compiled scripts. It starts over when it is full. The zero value is ready.
-type scriptCache struct {
-	mu       sync.Mutex
-	bySource map[string]*script.Script
-	bytes    int
-}
-
-func (c *scriptCache) getOrCompile(source string) (*script.Script, error) {
-	c.mu.Lock()
-	compiled := c.bySource[source]
-	c.mu.Unlock()
-	if compiled != nil {
-		return compiled, nil
-	}
-	source = strings.Clone(source)
-	compiled, err := script.Compile(source)
-	if err != nil {
-		return nil, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.bySource == nil || c.bytes > maxCompiledBytes {
-		c.bySource, c.bytes = map[string]*script.Script{}, 0
-	}
-	c.bySource[source], c.bytes = compiled, c.bytes+len(source)+compiled.Size()
-	return compiled, nil
 }
