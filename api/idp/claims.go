@@ -2,6 +2,7 @@ package idp
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -10,35 +11,43 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// claimSet holds the claims of an ID token or of the UserInfo endpoint, as decoded JSON.
-type claimSet map[string]any
+// claimSet holds the claims of an ID token or of the UserInfo endpoint. A claim is decoded only when it is used, and
+// only as the expected type: a user may be able to edit some, and nested values would take many times their size.
+type claimSet map[string]json.RawMessage
 
-// lookup returns a claim by its name, or else by its dotted path; nil = absent.
-func (s claimSet) lookup(name string) any {
+// lookup returns a claim by its name, or else by its dotted path; nil = absent or null.
+func (s claimSet) lookup(name string) json.RawMessage {
 	if value, found := s[name]; found {
+		if string(value) == "null" {
+			return nil
+		}
 		return value
 	}
 	first, rest, _ := strings.Cut(name, ".")
-	if nested, isObject := s[first].(map[string]any); isObject {
-		return claimSet(nested).lookup(rest)
+	if nested := decodeClaim[claimSet](s[first]); nested != nil {
+		return nested.lookup(rest)
 	}
 	return nil
 }
 
-func (s claimSet) text(name string) string {
-	text, _ := s.lookup(name).(string)
-	return text
+// decodeClaim returns the zero T for a value that is absent or has another type.
+func decodeClaim[T any](value json.RawMessage) (decoded T) {
+	_ = json.Unmarshal(value, &decoded)
+	return decoded
 }
+
+func (s claimSet) text(name string) string { return decodeClaim[string](s.lookup(name)) }
 
 // texts returns the strings of an array, or a single string as a list.
 func (s claimSet) texts(name string) (all []string) {
-	items, isArray := s.lookup(name).([]any)
-	if !isArray {
-		items = []any{s.lookup(name)}
+	value := s.lookup(name)
+	items := decodeClaim[[]json.RawMessage](value)
+	if items == nil && value != nil {
+		items = []json.RawMessage{value}
 	}
 	for _, item := range items {
-		if text, isText := item.(string); isText {
-			all = append(all, text)
+		if item[0] == '"' {
+			all = append(all, decodeClaim[string](item))
 		}
 	}
 	return all
@@ -50,7 +59,8 @@ func (s claimSet) flag(name string) *bool {
 	if value == nil {
 		return nil
 	}
-	return new(value == true || value == "true" || value == "1")
+	text := decodeClaim[string](value)
+	return new(decodeClaim[bool](value) || text == "true" || text == "1")
 }
 
 // errInvalidIDToken means that the provider's response is wrong, and not merely late.

@@ -323,7 +323,7 @@ func (c *Client) requestTokens(
 
 // authAge returns the time since the user authenticated at the provider.
 func (c *Client) authAge(idToken claimSet) time.Duration {
-	seconds, _ := idToken["auth_time"].(float64)
+	seconds := decodeClaim[float64](idToken["auth_time"])
 	switch {
 	case seconds > 0: // Glewlwyd sends 0 for an unknown time
 		return c.provider.config.Now().Sub(time.Unix(int64(seconds), 0))

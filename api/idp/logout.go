@@ -127,8 +127,8 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 }
 
 func checkLogoutClaims(token *oidc.IDToken, claims claimSet, now time.Time) error {
-	events, _ := claims["events"].(map[string]any)
-	_, isLogout := events[logoutEvent].(map[string]any)
+	events := decodeClaim[claimSet](claims["events"])
+	isLogout := decodeClaim[claimSet](events[logoutEvent]) != nil
 	_, hasNonce := claims["nonce"]
 	switch {
 	case !isLogout:

@@ -39,7 +39,7 @@ func (ps *Providers) Probe(ctx context.Context) (reports []Report) {
 		case i.Login != nil:
 			at := slices.IndexFunc(ps.clients, func(c *Client) bool { return c.Name() == i.Login.Name })
 			ps.clients[at].probe(ctx, metadata, &r)
-		case documentOf(metadata)["backchannel_logout_supported"] != true:
+		case !supportsBackChannelLogout(metadata):
 			r.warnf("the provider does not announce back-channel logout, which is all that this item configures")
 		}
 		reports = append(reports, r)
@@ -104,7 +104,7 @@ func (c *Client) probe(ctx context.Context, metadata *oidc.Provider, r *Report) 
 
 // omits reports whether a list of the discovery document exists and lacks item.
 func omits(document claimSet, list, item string) bool {
-	return document[list] != nil && !slices.Contains(document.texts(list), item)
+	return document.lookup(list) != nil && !slices.Contains(document.texts(list), item)
 }
 
 func (c *Client) probeFlow(document claimSet, r *Report) {
@@ -158,7 +158,7 @@ func (c *Client) probeLogout(metadata *oidc.Provider, r *Report) {
 	if _, err := endpointOf(metadata, "revocation_endpoint"); err != nil && c.login.RevokeToken {
 		r.errorf("revoke_token will fail: %v", err)
 	}
-	if documentOf(metadata)["backchannel_logout_supported"] != true {
+	if !supportsBackChannelLogout(metadata) {
 		r.warnf("the provider announces no back-channel logout: a logout there ends sessions only if it refuses their " +
 			"refresh tokens")
 	}
@@ -175,4 +175,8 @@ func (c *Client) suggestPreset(document claimSet) string {
 		}
 	}
 	return ""
+}
+
+func supportsBackChannelLogout(metadata *oidc.Provider) bool {
+	return decodeClaim[bool](documentOf(metadata)["backchannel_logout_supported"])
 }

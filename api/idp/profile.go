@@ -34,7 +34,7 @@ func (c *Client) profileOf(claims claimSet) profile {
 		return p
 	}
 	// A distributed claim (OpenID Connect Core 1.0, section 5.6.2), or the shorter hint of Entra ID.
-	p.Overage = claims.lookup("_claim_names."+c.login.GroupsClaim) != nil || claims["hasgroups"] != nil
+	p.Overage = claims.lookup("_claim_names."+c.login.GroupsClaim) != nil || claims.lookup("hasgroups") != nil
 	return p
 }
 
