@@ -56,11 +56,10 @@ func (c *Cluster) awaitSuccessor(ctx context.Context, voters []string) (successo
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.ElectionTimeout+idleAppendInterval)
 	defer cancel()
 	began, lastIndex := time.Now(), c.raft.Load().LastIndex()
-	for {
+	for ctx.Err() == nil {
 		select {
 		case <-time.After(successorPoll):
-		case <-ctx.Done():
-			return raft.Server{}, false
+		case <-ctx.Done(): // on a busy node, this may be the first look
 		}
 		for _, id := range voters {
 			if index, at := c.transport.LastAcked(raft.ServerID(id), c.Term()); index >= lastIndex && at.After(began) {
@@ -68,6 +67,7 @@ func (c *Cluster) awaitSuccessor(ctx context.Context, voters []string) (successo
 			}
 		}
 	}
+	return raft.Server{}, false
 }
 
 func (c *Cluster) wrapLeadershipTransferError(err error) error {

@@ -77,6 +77,7 @@ func (c *Cluster) connectTo(ctx context.Context, id string) error {
 func (c *Cluster) watchQuorumConnections(ctx context.Context) {
 	ticker := time.NewTicker(c.progressRound())
 	defer ticker.Stop()
+	handovers := newUnreachableYieldLimit()
 	failedRounds := 0
 	for {
 		select {
@@ -89,7 +90,7 @@ func (c *Cluster) watchQuorumConnections(ctx context.Context) {
 			continue
 		}
 		failedRounds++
-		if failedRounds%roundsBeforeYield == 0 {
+		if failedRounds%roundsBeforeYield == 0 && handovers.Allow() {
 			const reason = "this node cannot open connections to the others; check its DNS and certificate"
 			c.yieldByTransfer(ctx, c.otherVoterIDs(), reason)
 		}

@@ -17,10 +17,14 @@ const (
 	minProgressRound = 500 * time.Millisecond
 	// yieldCooldown is how long a node that has yielded for lack of progress is no successor of a slow leader.
 	yieldCooldown = 10 * time.Minute
-	// A leader that seems unreachable yields at a limited rate. Its followers may be at fault, and unable to take over.
+	// A leader that lacks connections yields at a limited rate. Its followers may be at fault, and unable to take over.
 	unreachableYieldBurst    = 3
 	unreachableYieldInterval = time.Minute
 )
+
+func newUnreachableYieldLimit() *rate.Limiter {
+	return rate.NewLimiter(rate.Every(unreachableYieldInterval), unreachableYieldBurst)
+}
 
 // StalledFor returns for how long this node has been the leader with entries waiting and none applied. It never blocks.
 func (c *Cluster) StalledFor() time.Duration { return time.Duration(c.stalledFor.Load()) }
@@ -42,7 +46,7 @@ func (c *Cluster) progressRound() time.Duration { return max(minProgressRound, c
 func (c *Cluster) watchProgress(ctx context.Context) {
 	round := c.progressRound()
 	var tracker progressTracker
-	handovers := rate.NewLimiter(rate.Every(unreachableYieldInterval), unreachableYieldBurst)
+	handovers := newUnreachableYieldLimit()
 	for {
 		select {
 		case <-time.After(round):
