@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -139,6 +140,51 @@ func TestDamagedSnapshot_AtStartup(t *testing.T) {
 					t.Errorf("got %v, want ErrDamaged and how to replace the node", err)
 				}
 			})
+		}
+	}
+}
+
+func TestDamagedLog_FollowerGetsSnapshotInstead(t *testing.T) {
+	t.Parallel()
+	const entries = 1100 // more than the log's cache holds
+	nodes, leader := startConfigured(t, func(*node) {})
+	away := others(nodes, leader)[0]
+	away.kill()
+	rest := others(nodes, away)
+	const marker = 0x1122334455667788
+	for v := range 200 { // the leader may already have read these for the follower
+		write(t, uint64(v), rest...)
+	}
+	write(t, marker, rest...)
+	for v := range entries {
+		write(t, uint64(v), rest...)
+	}
+	for _, n := range rest { // either may be the leader by the time the follower returns
+		damageEntry(t, n, number(marker))
+	}
+	away.reopen()
+	away.start()
+	testutil.Eventually(t, "the follower to catch up", func() bool { return away.sm.len() > entries })
+}
+
+// damageEntry gives the entry with some data a field of the wrong type, in the BoltDB file of a running node.
+func damageEntry(t *testing.T, n *node, data []byte) {
+	t.Helper()
+	const fieldName, msgpackTrue = "Data", 0xc3
+	content := testutil.ReadFile(t, n.cfg.Dir, "raft.db")
+	file, err := os.OpenFile(filepath.Join(n.cfg.Dir, "raft.db"), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if !bytes.Contains(content, data) {
+		t.Fatal("the log lacks the entry")
+	}
+	for bytes.Contains(content, data) { // free pages hold copies
+		content = content[:bytes.LastIndex(content, data)]
+		value := bytes.LastIndex(content, []byte(fieldName)) + len(fieldName)
+		if _, err := file.WriteAt([]byte{msgpackTrue}, int64(value)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

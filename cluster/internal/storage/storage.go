@@ -62,7 +62,7 @@ func openLockedDir(cfg Config) (*Storage, error) {
 }
 
 // newStorageFromBackends wraps the library's stores in this package's decorators. From raft downward, the log passes
-// through snapshotConsistentLog, logCache, watchdogLogStore and encryptedLog.
+// through snapshotFallbackLog, snapshotConsistentLog, logCache, watchdogLogStore and encryptedLog.
 func newStorageFromBackends(cfg Config, stores *backendStores) (*Storage, error) {
 	s := &Storage{
 		backends: stores, watchdog: newDiskWriteWatchdog(cfg.WriteTimeout, cfg.Fatal, cfg.Faults), space: newSpaceMeter(cfg),
@@ -85,7 +85,9 @@ func newStorageFromBackends(cfg Config, stores *backendStores) (*Storage, error)
 }
 
 // LogStore returns raft's log store.
-func (s *Storage) LogStore() raft.LogStore { return s.log }
+func (s *Storage) LogStore() raft.LogStore {
+	return snapshotFallbackLog{snapshotConsistentLog: s.log, trigger: s.trigger, logger: s.snapshots.logger}
+}
 
 // StableStore returns raft's store for the term and vote.
 func (s *Storage) StableStore() raft.StableStore { return s.stable }

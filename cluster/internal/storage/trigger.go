@@ -34,7 +34,7 @@ type SnapshotTrigger struct {
 	mu            sync.Mutex
 	since         logGrowth // growth of the log since the newest snapshot
 	snapshotBytes uint64    // size of the latest snapshot
-	damaged       bool      // the latest snapshot cannot be read
+	damaged       bool      // the latest snapshot, or an entry after it, cannot be read
 	tail          logTail
 }
 
@@ -106,7 +106,7 @@ func (t *SnapshotTrigger) entriesOf(bytes uint64) uint64 {
 	return min(maxTrailing, max(minTrailing, t.tail.entriesOf(bytes)))
 }
 
-// IsNewestSnapshotDamaged reports whether reading the latest snapshot has failed.
+// IsNewestSnapshotDamaged reports whether reading the latest snapshot, or an entry after it, has failed.
 func (t *SnapshotTrigger) IsNewestSnapshotDamaged() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
