@@ -103,6 +103,8 @@ func (s *state) checkUserChange(c *fsmpb.PutUser, slot userSlot, change *userCha
 		return errAppAccountProtected()
 	case isRename && s.users.find(change.name) != 0:
 		return s.errNameInUse(change.name)
+	case isRename && s.hasApplicationSession(slot):
+		return errRenameWithApplicationSessions()
 	case s.users.hasUnusableVerifier(slot, change):
 		return errSealKeyGone(verifierField)
 	case s.users.hasAccount(slot) && s.users.isLastAdmin(slot) && change.removesAdmin():
@@ -121,12 +123,19 @@ func (s *state) errNameInUse(name string) *session.Error {
 }
 
 // hasActiveSession reports whether a user has an active session. It returns false for slot 0.
-func (s *state) hasActiveSession(user userSlot) bool {
+func (s *state) hasActiveSession(user userSlot) bool { return s.hasSession(user, s.isActive) }
+
+// hasApplicationSession reports whether an application stores a session of a user, also one that awaits removal.
+func (s *state) hasApplicationSession(user userSlot) bool {
+	return s.hasSession(user, func(slot sessionSlot) bool { return s.sessions.at(slot).belongsToApplication() })
+}
+
+func (s *state) hasSession(user userSlot, matches func(sessionSlot) bool) bool {
 	if user == 0 {
 		return false
 	}
 	for _, root := range s.users.links.At(user).roots {
-		if s.sessions.treap(ofUser).contains(root, s.isActive) {
+		if s.sessions.treap(ofUser).contains(root, matches) {
 			return true
 		}
 	}
@@ -372,4 +381,11 @@ func errAppAccountProtected() *session.Error {
 		Message: "this is the account of an application and cannot be renamed or deleted; " +
 			"to delete both: hydrastore app delete",
 	}
+}
+
+// errRenameWithApplicationSessions rejects a rename that the stored values would not follow. Their next save would
+// assign them to the former name again, which neither a tombstone nor a ban of the new name suppresses.
+func errRenameWithApplicationSessions() *session.Error {
+	return session.Errorf(session.CodeConflict, "applications store sessions under this user's name; revoke the "+
+		"user's sessions first, and rename the user at those applications, too")
 }

@@ -82,7 +82,8 @@ type NewUser struct {
 // UserChange is a merge patch of a user; nil fields are unchanged. A new password revokes the user's sessions except
 // the caller's API session, and resets the user's login throttle.
 type UserChange struct {
-	// Name renames the user, whose sessions stay valid. CodeExists: the name is taken.
+	// Name renames the user, whose sessions stay valid. CodeExists: the name is taken. CodeConflict: an application
+	// stores a session of the user.
 	Name     *string
 	Password *string
 	// CurrentPassword is given only when callers change their own password.

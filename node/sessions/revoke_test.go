@@ -239,3 +239,25 @@ func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {
 		})
 	}
 }
+
+func TestUpdateUser_RenameRequiresRevocationOfApplicationSessions(t *testing.T) {
+	t.Parallel()
+	s, operator := nodetest.New(t, nodetest.Options{}), contract.Call{Operator: true}
+	s.AddUser(t, "ada", "ada-password")
+	shop, err := s.CreateApplication(t.Context(), operator,
+		session.Application{Name: "shop", Framework: "express", Realm: session.ClusterRealm})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodetest.SaveSession(t, s, shop.Key, "1", "ada")
+	rename := session.UserChange{Name: new("lovelace")}
+	if _, err := s.UpdateUser(t.Context(), operator, "ada", rename); session.CodeOf(err) != session.CodeConflict {
+		t.Fatalf("got %v, want a conflict", err)
+	}
+	if _, err := s.RevokeSessions(t.Context(), operator, session.Filter{User: "ada"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.UpdateUser(t.Context(), operator, "ada", rename); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -305,7 +305,7 @@ func (p *Program) userRenameCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rename NAME NEW-NAME", Short: "Rename a user", Args: cobra.ExactArgs(2),
 		Long: "Renames a user. Sessions, API keys, roles and the password are kept. A user of " +
-			"an identity provider must log in again.",
+			"an identity provider must log in again. If applications store sessions of the user, revoke those first.",
 		ValidArgsFunction: p.completeName(userNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
