@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/admin"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/wiring"
@@ -41,6 +42,7 @@ type Log struct {
 	flushTouches func(context.Context) error
 	readIndexes  atomic.Int64
 	workNS       atomic.Int64
+	sheds        atomic.Pointer[func(*fsmpb.Command) bool] // nil = none
 
 	entry   sync.Mutex // held while an entry is applied
 	members []session.Member
@@ -193,6 +195,12 @@ func (l *Log) LoseCommands(allowed int) (release func()) {
 	return sync.OnceFunc(func() { close(l.release) })
 }
 
+// ShedCommands rejects the matching commands with CodeOverloaded, until stop is called.
+func (l *Log) ShedCommands(matches func(*fsmpb.Command) bool) (stop func()) {
+	l.sheds.Store(&matches)
+	return func() { l.sheds.Store(nil) }
+}
+
 // LoseEntries changes the log's id, as if it had lost acknowledged entries.
 func (l *Log) LoseEntries() { l.losses.Add(1) }
 
@@ -205,6 +213,9 @@ func (l *Log) Waiting() (sent, queued int) {
 
 // Submit implements wiring.Log.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	if sheds := l.sheds.Load(); sheds != nil && (*sheds)(c) {
+		return nil, 0, fairqueue.ErrOverloaded("writes")
+	}
 	return l.outbox.Submit(ctx, c)
 }
 

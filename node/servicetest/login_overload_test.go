@@ -205,3 +205,36 @@ func TestThrottle_RefundsLateAttemptUnlessClientLeavesAtOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestLogin_ShedStepsDoNotThrottleUser(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{Passphrase: olderPassphrase})
+	ada := session.NewUser{Name: "ada", Password: password("ada"), MD5Login: true}
+	if _, err := s.CreateUser(t.Context(), contract.Call{Operator: true}, ada); err != nil {
+		t.Fatal(err)
+	}
+	logIn := func() error {
+		challenge, err := s.IssueChallenge(t.Context(), contract.Call{})
+		if err != nil {
+			return err
+		}
+		digest := &session.PasswordDigest{Challenge: challenge.Text, Response: hexMD5(challenge.Text + hexMD5(ada.Password))}
+		_, err = s.Login(t.Context(), contract.Call{}, session.Login{User: "ada", Digest: digest})
+		return err
+	}
+	for step, matches := range map[string]func(*fsmpb.Command) bool{
+		"challenge": func(c *fsmpb.Command) bool { return c.GetUseChallenge() != nil },
+		"session":   func(c *fsmpb.Command) bool { return c.GetCreateSession() != nil },
+	} {
+		stop := s.Log.ShedCommands(matches)
+		for range auth.DefaultLoginThrottle().PerUser + 1 {
+			if err := logIn(); session.CodeOf(err) != session.CodeOverloaded {
+				t.Fatalf("%s: got %v, want overloaded", step, err)
+			}
+		}
+		stop()
+		if err := logIn(); err != nil {
+			t.Fatalf("%s: after the overload: %v", step, err)
+		}
+	}
+}

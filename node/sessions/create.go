@@ -30,6 +30,9 @@ func (s *LoginService) createSession(
 	key, result, index, err := s.submitCreateSession(ctx, id, create, initial)
 	if err != nil {
 		s.local.drop(id)
+		if session.CodeOf(err) != session.CodeOutcomeUnknown { // a login that is applied refunds it
+			s.throttle.Refund(ctx, create.Attempt)
+		}
 		return session.IssuedSession{}, err
 	}
 	r := fsm.SessionRecordFromResult(result)
@@ -55,24 +58,20 @@ func (s *LoginService) submitCreateSession(
 	ctx context.Context, id session.ID, create *fsmpb.CreateSession, initial initialAttributes,
 ) (key session.Key, result *fsmpb.Result, index uint64, err error) {
 	if err := s.catchUpIfPolicyUnknown(ctx, create); err != nil {
-		s.throttle.Refund(ctx, create.Attempt)
 		return key, nil, 0, err
 	}
 	afterWrite, err := s.responses.turns.beforeWrite(ctx, create.Replaces) // the new session inherits its attributes
 	if err != nil {
-		s.throttle.Refund(ctx, create.Attempt)
 		return key, nil, 0, err
 	}
 	var rejection error
 	for params, carries := 0, 0; params < maxPolicyAttempts && carries < maxCarryAttempts; {
 		all, err := s.inheritSealedAttributes(ctx, create, initial)
 		if err != nil {
-			s.throttle.Refund(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
 		known := s.fsm.LoginPolicySettings(create.User, create.Policy)
 		if err := s.storeInitialAttributes(id, create, known, all); err != nil {
-			s.throttle.Refund(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
 		if key, err = session.NewKeyFor(create.User, known.KeyFormat, s.random); err != nil {
@@ -93,9 +92,6 @@ func (s *LoginService) submitCreateSession(
 		case errors.Is(err, fsm.OutdatedCarried):
 			carries++
 		default:
-			if session.CodeOf(err) != session.CodeOutcomeUnknown { // a login that is applied refunds it
-				s.throttle.Refund(ctx, create.Attempt)
-			}
 			if initial.invalidCallerKey && errors.Is(err, contract.ErrAttributesForbidden()) {
 				err = contract.ErrCallerUnauthenticated() // a service must learn that its session is gone, not that it lacks a role
 			}
@@ -106,7 +102,6 @@ func (s *LoginService) submitCreateSession(
 			return key, nil, 0, contract.AsError("read policy", err)
 		}
 	}
-	s.throttle.Refund(ctx, create.Attempt)
 	return key, nil, 0, rejection
 }
 

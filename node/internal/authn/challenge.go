@@ -121,18 +121,20 @@ func (cs *Challenges) validate(ctx context.Context, text string) (auth.Challenge
 	return c, nil
 }
 
-// use marks a login challenge as used. If the challenge has merely expired, the attempt does not count toward the login
-// throttle; if it was replayed, it does. CodeOverloaded: the cluster remembers contract.MaxUsedChallenges already.
+// use marks a login challenge as used. If that fails, the attempt counts toward the login throttle only after a replay
+// or an early disconnect. CodeOverloaded: also if the cluster remembers contract.MaxUsedChallenges already.
 func (cs *Challenges) use(ctx context.Context, c auth.Challenge, attempt *fsmpb.Attempt) error {
 	hash := sha256.Sum256([]byte(c.Text))
+	began := time.Now()
 	_, _, err := cs.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_UseChallenge{UseChallenge: &fsmpb.UseChallenge{
 		Hash: hash[:16], HourMs: c.Hour.UnixMilli(), ExpiryMs: c.ExpiresAt.UnixMilli(),
 	}}})
-	switch {
-	case errors.Is(err, contract.ErrChallengeExpired()):
+	isReplay := session.CodeOf(err) == session.CodeUnauthenticated && !errors.Is(err, contract.ErrChallengeExpired())
+	isAbandoned := ctx.Err() != nil && !hasTimedOut(ctx, began)
+	if err != nil && !isReplay && !isAbandoned {
 		cs.throttle.Refund(ctx, attempt)
-	case session.CodeOf(err) == session.CodeTooLarge:
-		cs.throttle.Refund(ctx, attempt)
+	}
+	if session.CodeOf(err) == session.CodeTooLarge {
 		cs.logger.Warn("too many used challenges: logins by challenge are rejected until older ones expire; look for a " +
 			"client that logs in continuously")
 		return fairqueue.ErrOverloaded("logins by challenge")
