@@ -170,6 +170,7 @@ func (m *Machine) KeyOwner(h session.KeyHash) KeyOwner {
 type KeyDescription struct {
 	Owner         KeyOwner
 	ServicePolicy string // the policy of the key's session if a service has created it; otherwise ""
+	IsInGrace     bool   // it has a successor, and is still valid
 	IsSuperseded  bool
 	IsDeviceBound bool
 }
@@ -184,7 +185,9 @@ func (m *Machine) DescribeKey(h session.KeyHash) KeyDescription {
 		return KeyDescription{}
 	}
 	r := s.sessions.at(slot)
-	k := KeyDescription{IsSuperseded: state == keySuperseded, IsDeviceBound: r.requiresDeviceBinding()}
+	k := KeyDescription{
+		IsInGrace: state == keyInGrace, IsSuperseded: state == keySuperseded, IsDeviceBound: r.requiresDeviceBinding(),
+	}
 	if a := s.applicationOfKey(r); a != nil {
 		k.Owner = KeyOwner{Name: a.Settings().Name, IsApplication: true}
 		return k

@@ -164,3 +164,16 @@ func TestSetupPage_EnrollsRequiredFactorAfterPassword(t *testing.T) {
 	b.post(loginPage, prompt.answer(t, nodetest.TOTPCode(prompt.codes(t)[0], h.service.Now()))).
 		want(t, http.StatusOK, "Save your recovery codes")
 }
+
+func TestReauthenticate_KeyInGraceUsesCodeOnce(t *testing.T) {
+	t.Parallel()
+	h := newFactorsFixture(t)
+	codes := nodetest.EnrollTOTP(t, h.service, "ada", password).RecoveryCodes
+	b := h.browser()
+	b.post(loginPage, b.post(loginPage, login("ada", password)).answer(t, codes[0])).wantRedirect(t, "/")
+	prompt := b.post(loginPage, url.Values{"max_auth_age": {""}, "password": {password}, "return_to": {"/safe"}})
+	if _, err := h.service.Rotate(t.Context(), b.call()); err != nil { // meanwhile, by the site
+		t.Fatal(err)
+	}
+	b.post(loginPage, prompt.answer(t, codes[1])).wantRedirect(t, "/safe")
+}

@@ -37,6 +37,9 @@ func (s *RotationService) Reauthenticate(
 		}
 		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
+	if s.fsm.DescribeKey(t.Presented().Key.Hash()).IsInGrace { // before the check uses up a second factor
+		return session.IssuedSession{}, contract.ErrKeyRotated()
+	}
 	check := authn.PasswordCheck{
 		User: t.Session().User, Password: p.Password, Address: authn.ThrottledAddress(c, t.Presented().Address),
 		Proof: p.SecondFactor, Policy: t.Session().Policy, Audience: c.Audience, SessionID: t.Session().ID[:],
