@@ -62,6 +62,18 @@ func (p *pageHandler) showRecoveryCodes(codes []string, next string) protocol.Re
 	return p.templates.render(http.StatusOK, v)
 }
 
+// showCodesOfFailedLogin is showRecoveryCodes with a link to the login page. Its status is 200, so that no proxy
+// replaces the page.
+func (p *pageHandler) showCodesOfFailedLogin(failure *contract.EnrolledError, form url.Values) protocol.Response {
+	v := p.newView(pageRecoveryCodes)
+	v.RecoveryCodes = failure.RecoveryCodes
+	v.ReturnTo = p.paths.Login + "?" + url.Values{"return_to": {safeReturnPath(form)}}.Encode()
+	v.Problem = &errorView{Code: problemUnknown}
+	resp := p.templates.render(http.StatusOK, v)
+	resp.Err = failure.Err
+	return resp
+}
+
 func (p *pageHandler) factorsView(ctx context.Context, c contract.Call, user string) (v pageView, err error) {
 	v = p.newView(pageFactors)
 	v.User = user

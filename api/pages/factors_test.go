@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/hydrastore/hydrastore/api/pages"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -176,4 +177,21 @@ func TestReauthenticate_KeyInGraceUsesCodeOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.post(loginPage, prompt.answer(t, codes[1])).wantRedirect(t, "/safe")
+}
+
+func TestLogin_ShowsRecoveryCodesIfShedAfterEnrollment(t *testing.T) {
+	t.Parallel()
+	h := newFactorsFixture(t)
+	b, form := h.browser(), login("ada", password)
+	form.Set("return_to", "/wiki")
+	form.Set("link", nodetest.SetupToken(t, h.service, "ada", session.SetupSteps{SecondFactor: true}).Token)
+	prompt := b.post(loginPage, form)
+	stop := h.service.Log.ShedCommands(func(c *fsmpb.Command) bool { return c.GetCreateSession() != nil })
+	recovery := b.post(loginPage, prompt.answer(t, nodetest.TOTPCode(prompt.codes(t)[0], h.service.Now())))
+	recovery.want(t, http.StatusOK, "the login failed", loginPage+"?return_to=%2Fwiki")
+	if b.cookie != "" {
+		t.Error("the failed login has set a cookie")
+	}
+	stop()
+	b.post(loginPage, b.post(loginPage, form).answer(t, recovery.codes(t)[0])).wantRedirect(t, "/wiki")
 }

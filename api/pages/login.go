@@ -96,6 +96,9 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 		login.Revokes = id
 	}
 	resp, err := p.createSession(ctx, r, login, form)
+	if enrolled, ok := errors.AsType[*contract.EnrolledError](err); ok {
+		return p.showCodesOfFailedLogin(enrolled, form), nil
+	}
 	if err != nil {
 		v := p.newLoginView(r, safeReturnPath(form))
 		v.User = given.User
@@ -159,6 +162,9 @@ func (p *pageHandler) reauthenticate(
 	}
 	if err == nil {
 		return p.completeLogin(&issued, form), nil
+	}
+	if enrolled, ok := errors.AsType[*contract.EnrolledError](err); ok {
+		return p.showCodesOfFailedLogin(enrolled, form), nil
 	}
 	v, viewErr := p.loginView(ctx, r, form)
 	switch {

@@ -90,3 +90,16 @@ func ErrSessionLacksSecondFactor() *session.Error {
 	return &session.Error{Code: session.CodeReauthenticate, Field: FieldSecondFactor,
 		Message: "the user must authenticate again, with a second factor: POST /v1/session/reauthenticate"}
 }
+
+// EnrolledError is the failure of a login or reauthentication after it has enrolled the user's first second factor. The
+// factor stays active, so the user must still get its recovery codes. The message omits them.
+type EnrolledError struct {
+	Err           error
+	RecoveryCodes []string
+}
+
+// Error implements error.
+func (e *EnrolledError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *EnrolledError) Unwrap() error { return e.Err }

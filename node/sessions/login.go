@@ -77,17 +77,20 @@ func (s *LoginService) login(ctx context.Context, c contract.Call, l session.Log
 	}
 	if err != nil {
 		s.throttle.Refund(ctx, create.Attempt)
-		return session.IssuedSession{}, err
+		return session.IssuedSession{}, proof.checked.WrapError(err)
 	}
 	create.ReplacesValidated = len(create.Replaces) > 0 && !superseded.Target(c)
 	create.Address = core.EncodeAddress(l.ClientAddress)
 	create.Idempotency = encodeIdempotencyKey(proof.subject, original)
 	issued, err := s.createSession(ctx, create, initial)
-	if err == nil && !l.Trusted && l.Digest == nil && l.Provider == nil {
+	if err != nil {
+		return session.IssuedSession{}, proof.checked.WrapError(err)
+	}
+	if !l.Trusted && l.Digest == nil && l.Provider == nil {
 		s.passwords.Rehash(ctx, l.Password, proof.checked)
 		issued.RecoveryCodes = proof.checked.RecoveryCodes
 	}
-	return issued, err
+	return issued, nil
 }
 
 // createCommand returns the command for a normalized login, with the fields that need no authentication.

@@ -53,16 +53,17 @@ func (s *RotationService) Reauthenticate(
 	}
 	defer s.throttle.RefundSuccessful(ctx, checked.Attempt)
 	if checked.External && s.hasLostDirectoryPolicy(t.Session(), checked.Policies) {
-		return session.IssuedSession{}, contract.ErrLoginPolicyForbidden()
+		return session.IssuedSession{}, checked.WrapError(contract.ErrLoginPolicyForbidden())
 	}
 	issued, err := s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.Account.Version, External: checked.External, Roles: authn.GrantedRoles(checked.Result),
 		Claims: authn.GrantedClaims(checked.Result, s.core.NowMS()), SecondFactor: checked.SecondFactor,
 	})
-	if err == nil {
-		issued.RecoveryCodes = checked.RecoveryCodes
+	if err != nil {
+		return session.IssuedSession{}, checked.WrapError(err)
 	}
-	return issued, err
+	issued.RecoveryCodes = checked.RecoveryCodes
+	return issued, nil
 }
 
 // hasLostDirectoryPolicy reports whether a session has a policy that only the directory could have granted, and that is

@@ -69,6 +69,14 @@ type PasswordResult struct {
 	RecoveryCodes []string     // of a first factor that the check enrolled
 }
 
+// WrapError returns err, a later failure of the request, as a contract.EnrolledError if the check enrolled a factor.
+func (r *PasswordResult) WrapError(err error) error {
+	if len(r.RecoveryCodes) == 0 {
+		return err
+	}
+	return &contract.EnrolledError{Err: err, RecoveryCodes: r.RecoveryCodes}
+}
+
 // Check counts the attempt in the login throttle, reads the user, and compares the password or passes it to a
 // directory; see verifyCredentials for the second factor. ctx must end with the request. On success the result has the
 // attempt, which the next command or the Throttle must refund. Unknown and disabled users take the same time as others.
