@@ -110,9 +110,13 @@ func (a *Authorizer) authenticateByPassword(ctx context.Context, c contract.Call
 			roles = []session.Role{session.RoleUser}
 		}
 	}
+	record := fsm.SessionRecord{User: given.User, Roles: roles}
+	if err := a.takeRequestSlot(ctx, &record); err != nil { // only now, or any client could take the user's slots
+		return nil, err
+	}
 	return &Principal{
 		call: c, point: core.ReadPoint{Index: a.log.AppliedIndex(), TimeMS: a.core.NowMS()},
-		record:   fsm.SessionRecord{User: given.User, Roles: roles},
+		record:   record,
 		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.Account.Version, External: checked.External},
 	}, nil
 }

@@ -50,6 +50,9 @@ func (a *Authorizer) takeRequestSlot(ctx context.Context, caller *fsm.SessionRec
 func (a *Authorizer) acquireRequestSlots(
 	ctx context.Context, kind string, caller *fsm.SessionRecord,
 ) (release func(), err error) {
+	if caller.ID.IsZero() { // its own share, because a request with a session's slot may wait for this one's password
+		return a.userRequests.Acquire(ctx, kind+" "+shareOfPassword(caller.User))
+	}
 	releaseSession, err := a.sessionRequests.Acquire(ctx, kind+" "+caller.ID.String())
 	if err != nil {
 		return nil, err

@@ -143,3 +143,28 @@ func TestRequestLimit_PacesRejections(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestLimit_CoversRequestsWithPassword(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := nodetest.New(t, nodetest.Options{})
+		ann := s.AddUser(t, "ann", accessPassword)
+		s.AddUser(t, "bob", accessPassword)
+		// list leaves its response unwritten.
+		list := func(user string, c contract.Call, want session.Code) {
+			t.Helper()
+			ctx, _ := contract.WithRequestSlot(t.Context(), "POST")
+			if _, err := s.ListSessions(ctx, c, session.Filter{User: user}, session.PageRequest{}); session.CodeOf(err) != want {
+				t.Errorf("%s: got %v, want %q", user, err, want)
+			}
+		}
+		withPassword := func(user string) contract.Call {
+			return contract.Call{Credentials: &contract.Credentials{User: user, Password: accessPassword}}
+		}
+		for _, want := range []session.Code{"", "", "", session.CodeOverloaded} {
+			list("ann", withPassword("ann"), want)
+		}
+		list("ann", contract.Call{Key: ann}, "")
+		list("bob", withPassword("bob"), "")
+	})
+}

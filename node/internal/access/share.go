@@ -22,3 +22,6 @@ func ShareOf(r *fsm.SessionRecord) string {
 
 // ShareOfSites is ShareOf for the sites of a user.
 func ShareOfSites(user string) string { return user + "\x00sites" }
+
+// shareOfPassword returns the share of the requests that a user authenticates with a password instead of a key.
+func shareOfPassword(user string) string { return user + "\x00password" }
