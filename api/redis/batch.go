@@ -108,6 +108,7 @@ func (c *conn) executeBatch() {
 		results := c.execFirstTransactions(transactions)
 		took := time.Since(began)
 		transactions = transactions[len(results):]
+		c.writes.removeRejected(pending, results)
 		size := 0
 		for _, result := range results {
 			size += keyspace.Array(result.Replies...).Size()
@@ -262,6 +263,7 @@ func (c *conn) buildReport(r request) (keyspace.Reply, error) {
 func (c *conn) sendReply(r request, reply keyspace.Reply, err error) {
 	if err != nil {
 		c.shed.recordFailure(r, err)
+		c.writes.removeIfRejected(&r, err)
 		c.sendError(err)
 	} else {
 		c.out.WriteReply(reply)

@@ -134,14 +134,6 @@ func (r *streamRead) outlastsFailure(began time.Time, requestTimeout time.Durati
 
 // isTemporary reports whether the same request may soon succeed at this node.
 func isTemporary(err error) bool {
-	e, ok := errors.AsType[*session.Error](err)
-	if !ok {
-		return false
-	}
-	switch e.Code {
-	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeTooStale, session.CodeIndexTimeout,
-		session.CodeOutcomeUnknown: // a read goes through the log if it finds an expired key
-		return true
-	}
-	return false
+	// A read goes through the log if it finds an expired key.
+	return isTemporaryRejection(err) || session.CodeOf(err) == session.CodeOutcomeUnknown
 }

@@ -162,7 +162,7 @@ func TestReports_DoNotWaitWithRepliesOverBudget(t *testing.T) {
 	}
 	wantReport(`"# Server`)
 	h.server.HoldReportSlot(t, "shop")
-	wantReport("-LOADING")
+	wantReport("-REJECTED") // the transaction has run, so the client must not repeat it
 }
 
 func TestTransaction_SkipsConnectionCommandsAfterWriteDeadline(t *testing.T) {

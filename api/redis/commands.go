@@ -53,8 +53,9 @@ type request struct {
 	prepared []keyspace.Reply
 	count    int // of its commands in the transaction
 
-	rejected bool          // it was neither run nor queued
-	took     time.Duration // to produce its reply, together with the commands that ran in the same step
+	countsAsWrite bool          // see pipelineWrites
+	rejected      bool          // it was neither run nor queued
+	took          time.Duration // to produce its reply, together with the commands that ran in the same step
 }
 
 // commandTable has the commands by name.
@@ -119,6 +120,9 @@ func (c *conn) dispatch(f resp.Frame) {
 	local := err == nil && (r.command.run != nil || r.command.handle != nil || r.command.data.Timeout != nil)
 	queued := err == nil && c.multi != nil && r.command.flags&notQueued == 0
 	runsNow := local && !queued && r.command.flags&batched == 0
+	if err == nil && !queued {
+		c.writes.add(&r)
+	}
 	if runsNow || c.batch.isFull() || c.subscriber != nil {
 		c.executeBatch()
 		c.deliverMessages()

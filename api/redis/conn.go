@@ -51,6 +51,7 @@ type conn struct {
 	releaseTurn func() // nil outside a turn; see beginTurn
 	written     int    // bytes since the last turn; see chargeOutput
 	batch       pipelineBatch
+	writes      pipelineWrites
 	multi       *multiState // nil outside MULTI
 	watches     watchedKeys
 	subscribing subscriptionBatch
@@ -181,6 +182,7 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		return n, nil
 	}
 	c.flush()
+	c.endPipelineIfComplete()
 	c.pauseIfShed()
 	for deadline := c.readDeadline(); c.transport.ahead.Len() > 0 || !c.shouldStopBlocking(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {

@@ -55,6 +55,12 @@ func (c *conn) sendServiceError(err error) {
 	if e.Field != "" {
 		message = e.Field + ": " + message
 	}
+	if isTemporaryRejection(err) {
+		prefix = "LOADING Hydrastore is temporarily unavailable: "
+		if !c.mayReplayPipeline() {
+			prefix = "REJECTED retry only this command of the pipeline: "
+		}
+	}
 	switch e.Code {
 	case session.CodeUnavailable:
 		if !errors.Is(err, contract.ErrNoSpace) {
@@ -65,8 +71,6 @@ func (c *conn) sendServiceError(err error) {
 	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
 		c.forceLogout()
 		prefix, message = "", string(errNoAuth)
-	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeTooStale, session.CodeIndexTimeout:
-		prefix = "LOADING Hydrastore is temporarily unavailable: "
 	case session.CodeOutcomeUnknown:
 		prefix = "OUTCOMEUNKNOWN "
 	case session.CodeTooLarge:

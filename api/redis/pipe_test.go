@@ -123,8 +123,9 @@ func TestRejections_SizeDelaysNoPipeline(t *testing.T) {
 		h, w := openPipe(t, redis.DefaultConfig())
 		h.fail(fairqueue.ErrOverloaded("writes"))
 		const rejected = "-LOADING …"
+		replies := append(slices.Repeat([]string{"-REJECTED …"}, 8), rejected)
 		set := encode("SET", "k", strings.Repeat("v", fiftyRejections))
-		if took := w.repeat(1, strings.Repeat(set, 9), slices.Repeat([]string{rejected}, 9)...); took != 0 {
+		if took := w.repeat(1, strings.Repeat(set, 9), replies...); took != 0 {
 			t.Errorf("a pipeline took %v, want no pause", took)
 		}
 		if took := w.repeat(9, set, rejected); took != 0 {

@@ -49,13 +49,12 @@ type Reader struct {
 	Reserve       func(bytes int) bool // charges memory to the connection; false = none is left
 	MaxBytes      int                  // of a command after AUTH
 	Authenticated bool
-	InCommand     bool // a part of a command has been read
+	InCommand     bool // only a part of a command has been read
 }
 
 // Next blocks until a command has arrived. Its error is a ProtocolError or comes from the source.
 func (r *Reader) Next() (f Frame, err error) {
 	for len(f.Words) == 0 && f.Rejected == nil && err == nil {
-		r.InCommand = false
 		var first []byte
 		if first, err = r.In.Peek(1); err != nil {
 			break
@@ -66,6 +65,7 @@ func (r *Reader) Next() (f Frame, err error) {
 		} else {
 			err = r.readInline(&f)
 		}
+		r.InCommand = false
 	}
 	return f, err
 }

@@ -1,0 +1,76 @@
+package redis_test
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+)
+
+// failCall makes the nth call of Exec from now on return err.
+func (f *faults) failCall(n int64, err error) {
+	var calls atomic.Int64
+	f.before.Store(new(func(context.Context) error {
+		if calls.Add(1) == n {
+			return err
+		}
+		return nil
+	}))
+}
+
+func TestGoRedis_RepeatsNoWriteOfPipeline(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	ctx, c := t.Context(), h.goRedis(3)
+	must[string](t)(c.Ping(ctx).Result())
+	h.failCall(1, fairqueue.ErrOverloaded("writes"))
+	p := c.Pipeline()
+	p.Set(ctx, "k", "v", 0)
+	incr := p.Incr(ctx, "n")
+	if _, err := p.Exec(ctx); err == nil || incr.Val() != 1 {
+		t.Errorf("got the counter %d and %v, want 1 and the rejection of SET", incr.Val(), err)
+	}
+}
+
+func TestPipeline_GetsLoadingOnlyIfReplayIsSafe(t *testing.T) {
+	t.Parallel()
+	const loading, rejected = "-LOADING …", "-REJECTED …"
+	overloaded := fairqueue.ErrOverloaded("writes")
+	for pipeline, test := range map[string]struct {
+		call    int64
+		err     error
+		replies []string
+	}{
+		"INCR n; EXISTS n":              {1, overloaded, []string{loading, ":0"}},
+		"EXISTS n; INCR n":              {1, overloaded, []string{rejected, ":1"}},
+		"INCR n; INCR n":                {1, contract.ErrNoQuorum(), []string{loading, loading}},
+		"INCR n; PING; EXISTS n":        {2, overloaded, []string{":1", "+PONG", rejected}},
+		"INCR n; PING; INCR n":          {1, overloaded, []string{rejected, "+PONG", ":1"}},
+		"EXISTS n; PING; INCR n":        {2, overloaded, []string{":0", "+PONG", loading}},
+		"INCR n; BLPOP q 1":             {2, overloaded, []string{":1", rejected}},
+		"BLPOP q 1":                     {1, overloaded, []string{loading}},
+		"MULTI; INCR n; INCR n; EXEC":   {1, overloaded, []string{"+OK", "+QUEUED", "+QUEUED", loading}},
+		"EXISTS n; MULTI; INCR n; EXEC": {1, overloaded, []string{rejected, "+OK", "+QUEUED", "[:1]"}},
+	} {
+		t.Run(pipeline, func(t *testing.T) {
+			t.Parallel()
+			h, w := openPipe(t, redis.DefaultConfig())
+			w.play("+OK", "SET earlier pipeline")
+			h.failCall(test.call, test.err)
+			w.repeat(1, strings.ReplaceAll(pipeline, "; ", "\r\n")+"\r\n", test.replies...)
+		})
+	}
+}
+
+func TestPipeline_ContinuesBeyondFullRead(t *testing.T) {
+	t.Parallel()
+	h, w := openPipe(t, redis.DefaultConfig())
+	h.failCall(1, fairqueue.ErrOverloaded("writes"))
+	set := "SET k " + strings.Repeat("v", resp.BufferSize-len("SET k \r\n")) + "\r\n"
+	w.repeat(1, set+"INCR n\r\n", "-REJECTED …", ":1")
+}
