@@ -24,6 +24,7 @@ func TestCompile_RejectsInvalidSource(t *testing.T) {
 		{strings.Repeat(" ", 1<<20+1), "longer than"},
 		{strings.Repeat("f() ", 7000), "tokens"},
 		{strings.Repeat("f(function() end) ", 1001), "functions"},
+		{strings.Repeat("repeat f(function() end) until x ", 501), "functions"},
 		{"return " + strings.Repeat("not ", 201) + "1", "syntax levels"},
 		{"return {" + list("'%d'", 2001) + "}", "constants"},
 		{"return {" + list("%d", 2001) + "}", "constants"},

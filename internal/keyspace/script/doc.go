@@ -18,8 +18,9 @@
 //     limit much sooner than table.concat does.
 //   - A positive integer key below 2^26 costs as much memory as an array of that length. Use large ids as strings.
 //   - A script has at most 1 MiB, 20,000 tokens, 2,000 distinct constants, 1,000 functions, 1,000 local variables in
-//     scope and 200 syntax levels; each elseif and each operator of a chain is a level. Calls nest about 250 deep and
-//     replies 1,000 deep. Each level of nested pcalls after the third counts as 4 MiB.
+//     scope and 200 syntax levels; each elseif and each operator of a chain is a level, and a loop that contains a
+//     function counts as another. Calls nest about 250 deep and replies 1,000 deep. Each level of nested pcalls after
+//     the third counts as 4 MiB.
 //   - These do not exist: os, coroutine, load, loadstring, string.dump, getfenv, setfenv, newproxy, gcinfo,
 //     collectgarbage, weak tables, the implicit arg table, redis.acl_check_cmd, the debugger, cjson.new and
 //     cjson.decode_invalid_numbers. goto is a reserved word.

@@ -87,6 +87,7 @@ func (r *astRewriter) rewriteStmt(stmt ast.Stmt) ast.Stmt {
 		before := r.functions
 		stmt = r.rewriteLoop(stmt)
 		if r.functions > before {
+			r.countFunction(s.Line())
 			return closeUpvaluesAfter(stmt)
 		}
 	case *ast.BreakStmt:
@@ -223,10 +224,7 @@ func (r *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 }
 
 func (r *astRewriter) rewriteFunction(e *ast.FunctionExpr) ast.Expr {
-	r.functions++
-	if r.functions > maxFunctions {
-		abortCompile(e.Line(), fmt.Sprintf("script has more than %d functions", maxFunctions))
-	}
+	r.countFunction(e.Line())
 	r.enclosing = append(r.enclosing, &functionScope{line: e.Line(), firstLocal: len(r.locals)})
 	e.Stmts = r.rewriteBlock(e.Stmts, e.ParList.Names...)
 	r.enclosing = r.enclosing[:len(r.enclosing)-1]

@@ -47,3 +47,11 @@ func (r *astRewriter) countConstant(line int, text string) {
 		abortCompile(line, fmt.Sprintf("script has more than %d constants; pass data in ARGV", maxConstants))
 	}
 }
+
+// countFunction records a function of the script, or one that the rewriter adds.
+func (r *astRewriter) countFunction(line int) {
+	r.functions++
+	if r.functions > maxFunctions {
+		abortCompile(line, fmt.Sprintf("script has more than %d functions", maxFunctions))
+	}
+}
