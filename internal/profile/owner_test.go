@@ -263,7 +263,9 @@ func TestOwner_StaysWithinBudget(t *testing.T) {
 	r := strings.Repeat
 	const java = "\xac\xed\x00\x05ur\x00\x02[L12345678\x02\x00\x00xp\x7f\xff\xff\xff"
 	values := map[string][]string{
-		"json":          {"{" + r(`"u":1,`, n) + `"u":1}`},
+		"json": {
+			"{" + r(`"u":1,`, n) + `"u":1}`, `{"\n` + r("\xff", n) + `":1,"u":1}`, `{"` + r(`\ud800`, n/8) + `":1,"u":1}`,
+		},
 		"devalue":       {"[" + r("1,", n) + "1]"},
 		"msgpack":       {"\xdf\x00\x06\x1a\x80" + r("\xa1u\x01", n)},
 		"pickle":        {"\x80\x04" + r("]", n) + ".", "\x80\x04N" + r("\x94", n) + "."},

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -15,7 +16,7 @@ const jsonSpace = " \t\r\n"
 func decodeJSON(s *inputCursor) any {
 	s.rest = strings.Trim(s.rest, jsonSpace)
 	if s.peek() != '{' && s.peek() != '[' {
-		return parseJSONScalar(s.takeRest())
+		return parseJSONScalar(s, s.takeRest())
 	}
 	o := &object{}
 	for name, raw := range jsonMembers(s) {
@@ -48,7 +49,7 @@ func jsonMembers(s *inputCursor) iter.Seq2[any, string] {
 			var name any
 			if end == '}' {
 				s.charge(2 * visitBytes) // for unquoting and filtering
-				name = parseJSONScalar(takeRawJSON(s))
+				name = parseJSONScalar(s, takeRawJSON(s))
 				s.expect(":")
 			}
 			if !yield(name, takeRawJSON(s)) {
@@ -81,14 +82,13 @@ func takeRawJSON(s *inputCursor) string {
 	return ""
 }
 
-func parseJSONScalar(raw string) any {
+func parseJSONScalar(s *inputCursor, raw string) any {
 	switch {
 	case len(raw) >= 2 && raw[0] == '"' && raw[len(raw)-1] == '"':
 		if !strings.Contains(raw, `\`) {
 			return raw[1 : len(raw)-1]
 		}
-		text, _ := jsontext.AppendUnquote(nil, raw) // replaces the lone surrogates that JavaScript allows
-		return string(text)
+		return unquoteJSON(s, raw)
 	case raw == "true", raw == "false":
 		return raw == "true"
 	case raw == "null":
@@ -97,6 +97,20 @@ func parseJSONScalar(raw string) any {
 		return integerOrNil(raw)
 	}
 	return UnreadableValue{}
+}
+
+// unquoteJSON replaces invalid UTF-8, and the lone surrogates that JavaScript allows.
+func unquoteJSON(s *inputCursor, raw string) any {
+	size := len(raw)
+	if !utf8.ValidString(raw) {
+		size *= utf8.RuneLen(utf8.RuneError)
+	}
+	surrogates := strings.Count(raw, `\ud`) + strings.Count(raw, `\uD`) // each lone one allocates an error
+	if !s.charge(2*size + surrogates*valueBytes) {
+		return UnreadableValue{}
+	}
+	text, _ := jsontext.AppendUnquote(make([]byte, 0, size), raw)
+	return string(text)
 }
 
 // integerOrNil returns the digits of a number, and nil for a fraction, which is never an id.
@@ -137,7 +151,7 @@ func (a devalueFlatArray) decodeIndexReference(s *inputCursor) any {
 
 func (a devalueFlatArray) decodeValue(s *inputCursor) any {
 	if s.peek() != '{' && s.peek() != '[' {
-		return parseJSONScalar(s.takeRest())
+		return parseJSONScalar(s, s.takeRest())
 	}
 	follow := func(s *inputCursor) any { return s.runDecoders(s.takeRest(), a.decodeIndexReference, a.decodeValue) }
 	o := &object{}
