@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -17,9 +19,8 @@ const (
 	pollInterval = time.Second
 	// maxRetryDelay is the longest time between two attempts to revalidate a session while its provider fails.
 	maxRetryDelay = time.Minute
-	// maxRecordAttempts bounds the attempts to record a result. The provider may have replaced the refresh token, so a
-	// lost result can leave the session without one.
-	maxRecordAttempts = 3
+	// firstRecordPause follows the first failure to record a result. It doubles up to pollInterval.
+	firstRecordPause = 50 * time.Millisecond
 )
 
 // Service is the part of the session service that revalidation uses.
@@ -110,13 +111,25 @@ func (c *Client) revalidate(
 	return record(ctx, service, c.outcome(s, tokens, current, err))
 }
 
-func record(ctx context.Context, service Service, r contract.Revalidation) (err error) {
-	for range maxRecordAttempts {
-		if _, err = service.RecordRevalidation(ctx, r); err == nil {
-			break
+// record retries through an overload or an election, for as long as the session's claim keeps other nodes away. A lost
+// result may be a revocation, or hold the only valid refresh token.
+func record(ctx context.Context, service Service, r contract.Revalidation) error {
+	ctx, cancel := context.WithTimeout(ctx, maxRetryDelay)
+	defer cancel()
+	temporary := []session.Code{
+		session.CodeOverloaded, session.CodeNoQuorum, session.CodeUnavailable, session.CodeOutcomeUnknown,
+	}
+	for pause := firstRecordPause; ; pause = min(2*pause, pollInterval) {
+		_, err := service.RecordRevalidation(ctx, r)
+		if !slices.Contains(temporary, session.CodeOf(err)) {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return err
 		}
 	}
-	return err
 }
 
 // prepareRefresh returns the provider's metadata, or why no refresh can be sent now.

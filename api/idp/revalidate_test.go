@@ -12,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
@@ -470,4 +471,17 @@ func TestRevalidation_SharesOneTokenPerUser(t *testing.T) {
 	f.provider.Change(func(b *idptest.Behaviour) { b.Disabled = true })
 	f.revalidateAfter(interval)
 	f.wantSessions(0)
+}
+
+func TestRevalidation_ResultOutlastsOverload(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser().logIn()
+	var results atomic.Int64
+	b.service.Log.ShedCommands(func(c *fsmpb.Command) bool {
+		return c.GetRevalidateSession().GetClaims() != nil && results.Add(1) <= 4
+	})
+	b.revalidateAfter(interval)
+	b.revalidateAfter(3 * time.Minute) // needs the token of the first result
+	b.wantSessions(1)
+	b.wantUnconfirmed(0)
 }
