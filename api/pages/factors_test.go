@@ -195,3 +195,17 @@ func TestLogin_ShowsRecoveryCodesIfShedAfterEnrollment(t *testing.T) {
 	stop()
 	b.post(loginPage, b.post(loginPage, form).answer(t, recovery.codes(t)[0])).wantRedirect(t, "/wiki")
 }
+
+func TestSetupPage_ContinuesIfLoginIsShed(t *testing.T) {
+	t.Parallel()
+	const chosen = "a password that ada chose"
+	h := newFactorsFixture(t)
+	h.changePolicy(session.PolicyChange{SecondFactorRequired: new(true)})
+	b := h.browser()
+	form := b.get(h.setupLink("ada", session.SetupSteps{Password: true})).setupForm(t, chosen)
+	stop := h.service.Log.ShedCommands(func(c *fsmpb.Command) bool { return c.GetTakeAttempt() != nil })
+	failed := b.post(nodetest.SetupPage, form)
+	failed.want(t, http.StatusServiceUnavailable, "Your password is set")
+	stop()
+	b.post(nodetest.SetupPage, failed.setupForm(t, chosen)).want(t, http.StatusOK, "QR code")
+}

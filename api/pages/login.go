@@ -153,7 +153,8 @@ func (p *pageHandler) reauthenticate(
 	proof := session.ReauthCredentials{Password: form.Get("password"), SecondFactor: secondFactorProof(form)}
 	c := callWithCookieSessionKey(r)
 	issued, err := p.service.Reauthenticate(ctx, c, proof)
-	if errors.Is(err, contract.ErrKeyRotated()) { // the site rotated the key, and the new cookie is in flight
+	_, hasEnrolled := errors.AsType[*contract.EnrolledError](err)
+	if errors.Is(err, contract.ErrKeyRotated()) && !hasEnrolled { // by the site, whose new cookie is in flight
 		var next session.IssuedSession
 		if next, err = p.service.Rotate(ctx, c); err == nil {
 			c.Key = next.Key
@@ -168,6 +169,8 @@ func (p *pageHandler) reauthenticate(
 	}
 	v, viewErr := p.loginView(ctx, r, form)
 	switch {
+	case viewErr != nil && session.CodeOf(err) == session.CodeOutcomeUnknown:
+		return protocol.Response{}, err
 	case viewErr != nil:
 		return protocol.Response{}, viewErr
 	case !v.Again: // the session ended meanwhile; the password was not wrong

@@ -15,7 +15,7 @@ func templateValidationViews() (all []pageView) {
 	program := deviceRow{ID: "id", Program: true, Agent: "curl", Application: "shop", Used: roundedDuration{Minutes: 2}}
 	program.KeySite = "wiki.example"
 	codes := []string{
-		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
+		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected, problemPasswordSet,
 		problemUnknownSite, problemHandoff, problemCurrentPassword, problemRepeatedPassword, problemNewPassword,
 		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor, contract.FieldPin, contract.FieldSiteKey,
 		contract.FieldEnrollment, contract.FieldSetupLink,

@@ -59,12 +59,21 @@ func (p *pageHandler) completeSetup(
 	if err == nil {
 		return resp, nil
 	}
-	if _, isPrompt := errors.AsType[*contract.SecondFactorPrompt](err); !isPrompt && !form.Has("repeated") {
+	v := p.newView(pageLogin)
+	v.User = login.User
+	if _, isPrompt := errors.AsType[*contract.SecondFactorPrompt](err); isPrompt {
+		return p.promptOrFail(v, err)
+	}
+	if !form.Has("repeated") {
 		return p.failSetup(ctx, form, err)
 	}
-	v := p.newView(pageLogin) // the password is set, and the link may be used up
-	v.User = login.User
-	return p.promptOrFail(v, err)
+	if setup, linkErr := p.newSetupView(ctx, form); linkErr == nil { // the link is still needed for the second factor
+		v = setup
+	}
+	if rejected, ok := errors.AsType[*session.Error](err); ok && newErrorView(rejected).Code == problemUnavailable {
+		v.Problem = &errorView{Code: problemPasswordSet}
+	}
+	return protocol.Response{}, &pageError{view: v, err: err}
 }
 
 // useSetupLink sets the form's new password. Without one, the link must allow an enrollment, or the page would be a

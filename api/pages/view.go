@@ -84,11 +84,12 @@ type errorView struct {
 
 // Problem kinds group error codes that users need not distinguish.
 const (
-	problemWrong       = "wrong"       // wrong user name or password; the page never reveals which
-	problemCrossOrigin = "other_site"  // the form may be cross-origin
-	problemUnavailable = "unavailable" // temporary failure; nothing was changed
-	problemUnknown     = "unknown"     // the outcome is unknown
-	problemRejected    = "rejected"    // the user cannot fix it
+	problemWrong       = "wrong"        // wrong user name or password; the page never reveals which
+	problemCrossOrigin = "other_site"   // the form may be cross-origin
+	problemPasswordSet = "password_set" // problemUnavailable after a setup link has set the password
+	problemUnavailable = "unavailable"  // temporary failure; nothing was changed
+	problemUnknown     = "unknown"      // the outcome is unknown
+	problemRejected    = "rejected"     // the user cannot fix it
 	// These two are also the Field of their errors.
 	problemUnknownSite = "unknown_site" // the login host does not know the site
 	problemHandoff     = "handoff"      // the code from the login host is invalid in this browser
