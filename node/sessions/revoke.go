@@ -29,13 +29,26 @@ func (s *RevocationService) RevokeSessions(
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	if err := s.authorizer.TouchCaller(ctx, p); err != nil {
+	if err := s.authorizer.TouchRevoker(ctx, p); err != nil {
 		return session.RevokeResult{}, err
 	}
 	if f.User != "" && f == (session.Filter{User: f.User}) {
 		return s.revokeInOneEntry(ctx, &fsmpb.RevokeUserSessions{User: f.User, Caller: p.CallerOrOwner(contract.ScopeRevoke)})
 	}
 	return s.revokeSelected(ctx, p, s.core.ResponseMetaForRead(c, p.ReadPoint()), fsm.Selection{Filter: f})
+}
+
+// authorizeRevoker authenticates a caller that may revoke at least its own sessions.
+func (s *RevocationService) authorizeRevoker(ctx context.Context, c contract.Call) (*access.Principal, error) {
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
+	p, err := s.authorizer.Authenticate(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.Require(contract.ScopeRevokeOwn); err != nil {
+		return nil, err
+	}
+	return p, s.authorizer.TouchRevoker(ctx, p)
 }
 
 // RevokeSession revokes a session by id. It is for the session's user and callers with contract.ScopeRevoke; for others
@@ -45,7 +58,7 @@ func (s *RevocationService) RevokeSession(
 ) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizer.Authorize(ctx, c, contract.ScopeRevokeOwn)
+	p, err := s.authorizeRevoker(ctx, c)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
@@ -69,7 +82,7 @@ func (s *RevocationService) RevokeUserSessions(
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	p, err := s.authorizer.Authorize(ctx, c, contract.ScopeRevokeOwn)
+	p, err := s.authorizeRevoker(ctx, c)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -259,5 +260,33 @@ func TestUpdateUser_RenameRequiresRevocationOfApplicationSessions(t *testing.T) 
 	}
 	if _, err := s.UpdateUser(t.Context(), operator, "ada", rename); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestRevoke_SucceedsIfTouchIsShed(t *testing.T) {
+	t.Parallel()
+	s, operator := nodetest.New(t, nodetest.Options{}), contract.Call{Operator: true}
+	exact := session.PolicyChange{TouchWindow: new(time.Duration(0))}
+	if _, err := s.PutPolicy(t.Context(), operator, session.DefaultPolicyName, exact); err != nil {
+		t.Fatal(err)
+	}
+	ada := contract.Call{Key: s.AddUser(t, "ada", "ada-password")}
+	other, err := s.Login(t.Context(), contract.Call{}, session.Login{User: "ada", Password: "ada-password"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Log.ShedCommands(func(c *fsmpb.Command) bool { return c.GetTouchSession() != nil })
+	s.Log.Stall(time.Second)
+	if _, err := s.RevokeSession(t.Context(), ada, other.ID); err != nil {
+		t.Errorf("by id: %v", err)
+	}
+	s.Log.Stall(time.Second)
+	others := session.UserSessionFilter{ExceptCurrent: true}
+	if _, err := s.RevokeUserSessions(t.Context(), ada, "ada", others); err != nil {
+		t.Errorf("by user: %v", err)
+	}
+	s.Log.Stall(time.Second)
+	if _, err := s.RevokeSessions(t.Context(), ada, session.Filter{User: "ada"}); err != nil {
+		t.Errorf("by filter: %v", err)
 	}
 }

@@ -39,6 +39,15 @@ func (a *Authorizer) TouchCaller(ctx context.Context, p *Principal) error {
 	return err
 }
 
+// TouchRevoker is TouchCaller before a revocation. It ignores an overload: the touch is in the caller's ordinary share,
+// which a stolen session can fill.
+func (a *Authorizer) TouchRevoker(ctx context.Context, p *Principal) error {
+	if err := a.TouchCaller(ctx, p); session.CodeOf(err) != session.CodeOverloaded {
+		return err
+	}
+	return nil
+}
+
 // TouchCallerIfUse is TouchCaller, unless the call is a local read.
 func (a *Authorizer) TouchCallerIfUse(ctx context.Context, p *Principal) error {
 	if !p.CountsAsUse() {
