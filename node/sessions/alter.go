@@ -43,6 +43,6 @@ func (s *AttributeService) Alter(
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.responses.checkResultWithSealed(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
+	return s.responses.resultOfWrite(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
 		to.MayReadSealed)
 }

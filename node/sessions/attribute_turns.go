@@ -42,7 +42,7 @@ func (a *attributeTurns) beforeRead(ctx context.Context, t *access.Target) error
 	return a.take(ctx, t.Caller().Session(), t.Session().User, a.responseBytes(t.Session(), t.MayReadSealed()))
 }
 
-// beforeRepeat precedes the response to a retried login, which has changed nothing. Errors: CodeOverloaded.
+// beforeRepeat precedes the response to a retried login. Errors: CodeOverloaded.
 func (a *attributeTurns) beforeRepeat(ctx context.Context, r *fsm.SessionRecord) error {
 	return a.take(ctx, r, r.User, a.responseBytes(r, true))
 }

@@ -175,3 +175,24 @@ func TestCheck_UsersOfOneServiceShareTheirTurns(t *testing.T) {
 		checks.Wait()
 	})
 }
+
+func TestLogin_RetryWithoutTurnHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, operator := nodetest.New(t, nodetest.Options{}), contract.Call{Operator: true}
+		large := session.Attributes{"a": json.RawMessage(strconv.Quote(strings.Repeat("x", 2000)))}
+		login := session.Login{User: "ada", Trusted: true, Attributes: large, IdempotencyKey: "a random key for this login"}
+		issued, err := s.Login(t.Context(), operator, login)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.SetYield(func() { <-t.Context().Done() })
+		for range 1000 { // more than there are turns
+			go func() { _, _ = s.Check(t.Context(), contract.Call{Key: issued.Key}) }()
+		}
+		synctest.Wait()
+		if _, err := s.Login(t.Context(), operator, login); session.CodeOf(err) != session.CodeOutcomeUnknown {
+			t.Errorf("got %v, want an unknown outcome, because the first key is replaced", err)
+		}
+	})
+}

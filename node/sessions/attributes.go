@@ -82,7 +82,7 @@ func (s *AttributeService) submitPatch(
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.responses.checkResultWithSealed(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
+	return s.responses.resultOfWrite(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
 		to.MayReadSealed)
 }
 

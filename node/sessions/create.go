@@ -39,7 +39,7 @@ func (s *LoginService) createSession(
 	if result.Repeated {
 		s.local.drop(id) // this is a retry; the original request created the session under another id
 		if err := s.responses.turns.beforeRepeat(ctx, &r); err != nil {
-			return session.IssuedSession{}, err
+			return session.IssuedSession{}, errAfterWrite(err) // the retry has replaced the key
 		}
 	}
 	issued, err := s.responses.issuedSession(key, r, index)
@@ -49,7 +49,7 @@ func (s *LoginService) createSession(
 	if !r.AttributesLocal {
 		issued.Sealed, err = s.sealing.OpenAttributes(r.ID, r.Attributes)
 	}
-	return issued, err
+	return issued, errAfterWrite(err)
 }
 
 // submitCreateSession writes the session using the policy parameters known to this node: the key format and the

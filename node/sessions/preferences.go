@@ -61,6 +61,6 @@ func (s *AttributeService) PatchPreferences(
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.responses.checkResultWithSealed(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
+	return s.responses.resultOfWrite(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
 		t.MayReadSealed())
 }

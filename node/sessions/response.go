@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -47,6 +48,27 @@ func (rs *responder) checkResultWithSealed(
 	var err error
 	c.Sealed, err = rs.sealing.OpenAttributes(r.ID, r.Attributes)
 	return c, err
+}
+
+// resultOfWrite is checkResultWithSealed after a write. Errors: those of errAfterWrite.
+func (rs *responder) resultOfWrite(
+	r fsm.SessionRecord, m session.ResponseMeta, openSealed bool,
+) (session.CheckResult, error) {
+	c, err := rs.checkResultWithSealed(r, m, openSealed)
+	return c, errAfterWrite(err)
+}
+
+// errAfterWrite turns a failure to respond to an applied write into CodeOutcomeUnknown, because every other code says
+// that nothing has changed. err may be nil.
+func errAfterWrite(err error) error {
+	cause, ok := errors.AsType[*session.Error](err)
+	if !ok {
+		return err
+	}
+	unknown := *cause
+	unknown.Code = session.CodeOutcomeUnknown
+	unknown.Message = "the write was applied, but its response failed: " + cause.Message
+	return &unknown
 }
 
 // issuedSession builds the response that reveals a key.
