@@ -191,8 +191,9 @@ func TestServiceErrors_HaveCodes(t *testing.T) {
 		{session.TooLarge("application_value", "at most 5"), "-TOOLARGE application_value: at most 5"},
 		{errors.New("secret cause"), "-ERR internal error"},
 	} {
+		w := h.open() // SUBSCRIBE may close it
 		h.fail(test.err)
-		for _, line := range []string{"GET k", "SET k w", "WATCH k", "BLPOP q 0", "SUBSCRIBE c", "CONFIG GET *"} {
+		for _, line := range []string{"GET k", "SET k w", "WATCH k", "BLPOP q 0", "CONFIG GET *", "SUBSCRIBE c"} {
 			if got := w.line(line); !strings.HasPrefix(got, test.want) {
 				t.Errorf("%s: %s: got %s, want %s", test.err, line, got, test.want)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // failCall makes the nth call of Exec from now on return err.
@@ -73,4 +74,19 @@ func TestPipeline_ContinuesBeyondFullRead(t *testing.T) {
 	h.failCall(1, fairqueue.ErrOverloaded("writes"))
 	set := "SET k " + strings.Repeat("v", resp.BufferSize-len("SET k \r\n")) + "\r\n"
 	w.repeat(1, set+"INCR n\r\n", "-REJECTED …", ":1")
+}
+
+func TestGoRedis_RepeatsShedSubscription(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.failCall(1, fairqueue.ErrOverloaded("writes"))
+	subscription := h.goRedis(3).Subscribe(t.Context(), "news")
+	defer subscription.Close()
+	messages := subscription.Channel()
+	testutil.Eventually(t, "a second attempt", func() bool { return h.execs.Load() > 1 })
+	publisher := h.open()
+	testutil.Eventually(t, "a message", func() bool {
+		publisher.line("PUBLISH news text")
+		return len(messages) > 0
+	})
 }

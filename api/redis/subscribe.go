@@ -111,6 +111,10 @@ func (kind topicKind) subscribe(c *conn, r subscriptionBatch) {
 			c.enqueueReadyReply(r.request, keyspace.Reply{}, err)
 			r.held = 0
 		}
+		if isTemporary(err) { // go-redis ignores the reply, and subscribes again only on a new connection
+			c.executeBatch()
+			c.closing = true
+		}
 	} else {
 		c.confirmSubscriptions(r, r.args, counts)
 	}
