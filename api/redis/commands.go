@@ -146,6 +146,9 @@ func (c *conn) start(r request) {
 	if r.command.name != "exec" { // it follows the commands of its transaction
 		c.feedMonitors(r, c.client.db)
 	}
+	if r.command.name != "watch" {
+		c.watches.retryable = nil
+	}
 	switch {
 	case r.command.handle != nil:
 		r.command.handle(c, r)

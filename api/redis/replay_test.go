@@ -90,3 +90,17 @@ func TestGoRedis_RepeatsShedSubscription(t *testing.T) {
 		return len(messages) > 0
 	})
 }
+
+func TestWatch_OnlyImmediateRetryReplacesShedOne(t *testing.T) {
+	t.Parallel()
+	for next, want := range map[string]string{
+		"WATCH k": "[:1]", "WATCH other": "-EXECABORT …", "GET k; WATCH k": "-EXECABORT …",
+	} {
+		h := start(t)
+		w := h.open()
+		h.failCall(1, fairqueue.ErrOverloaded("writes"))
+		w.play("-LOADING …", "WATCH k")
+		w.play("+OK", strings.Split(next, "; ")...)
+		w.play(want, "MULTI", "INCR k", "EXEC")
+	}
+}

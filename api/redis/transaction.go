@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -30,6 +31,8 @@ type watchedKeys struct {
 	keys   []contract.WatchedKey
 	held   int
 	failed bool // a WATCH failed, so the next EXEC must not run
+	// retryable has the keys of the only failed WATCH, while that is the last command. Libraries repeat it after LOADING.
+	retryable []string
 }
 
 // watchOverhead is the memory charged per watched key: the size of its record, including a key hash.
@@ -72,6 +75,7 @@ func (c *conn) rejectCommand(r request, err error) {
 	case r.command != nil && r.command.name == "watch" && !strings.HasPrefix(err.Error(), "ERR "):
 		c.watches.failed = true
 	}
+	c.watches.retryable = nil
 	r.rejected = true
 	c.enqueueReadyReply(r, keyspace.Reply{}, err)
 }
@@ -129,6 +133,10 @@ func (c *conn) handleWatch(r request) (keyspace.Reply, error) {
 	if c.multi != nil {
 		return keyspace.Reply{}, keyspace.Error("ERR WATCH inside MULTI is not allowed")
 	}
+	if slices.Equal(c.watches.retryable, r.args) {
+		c.watches.failed = false
+	}
+	c.watches.retryable = nil
 	size := r.held + len(r.args)*watchOverhead
 	if !c.account.reserve(size, essential) {
 		c.watches.failed = true
@@ -137,6 +145,9 @@ func (c *conn) handleWatch(r request) (keyspace.Reply, error) {
 	c.watches.held += size
 	keys, err := c.keyspace.Watch(c.requestContext(), c.client.db, r.args)
 	c.watches.keys = append(c.watches.keys, keys...)
+	if isTemporary(err) && !c.watches.failed {
+		c.watches.retryable = r.args
+	}
 	c.watches.failed = c.watches.failed || err != nil
 	return keyspace.OK(), err
 }
