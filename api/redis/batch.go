@@ -195,6 +195,7 @@ func (c *conn) sendPendingReplies(
 		}
 		switch {
 		case result.Err != nil || p.kind == replyKnown:
+			c.recordFailedSwitch(result.Err, p.queued...)
 			c.sendReply(p.request, p.reply, result.Err)
 		case result.Aborted:
 			c.sendReply(p.request, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
@@ -227,6 +228,7 @@ func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 		began := time.Now()
 		reply, err := c.runConnectionCommand(r)
 		r.took += time.Since(began)
+		c.recordFailedSwitch(err, r)
 		c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
 	}
 }

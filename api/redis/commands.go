@@ -31,6 +31,8 @@ type commandSpec struct {
 	subcommands map[string]*commandSpec
 }
 
+func (s *commandSpec) isDataCommand() bool { return s.run == nil && s.handle == nil }
+
 type commandFlags uint8
 
 const (
@@ -178,7 +180,9 @@ func (c *conn) validateRequest(r request, sizeErr, syntaxErr error) error {
 		return syntaxErr
 	case c.multi != nil && r.command.flags&notInMulti != 0:
 		return unsupportedError(commandDisplayName(r.command.name) + " inside MULTI")
-	case c.monitor != nil && r.command.run == nil && r.command.handle == nil:
+	case c.failedSwitch && r.command.isDataCommand():
+		return errFailedSwitch
+	case c.monitor != nil && r.command.isDataCommand():
 		return errMonitorUsesKeys
 	case c.subscriber != nil && !c.out.RESP3 && r.command.flags&whileSubscribed == 0:
 		return keyspace.Error("ERR Can't execute '" + r.command.name +

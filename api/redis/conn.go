@@ -46,17 +46,18 @@ type conn struct {
 	failedLogins int
 	keyless      keylessInput
 
-	turnFlow    string // the application of the last AUTH, whose turns the connection also takes after RESET
-	parsed      int    // commands since the last read
-	releaseTurn func() // nil outside a turn; see beginTurn
-	written     int    // bytes since the last turn; see chargeOutput
-	batch       pipelineBatch
-	writes      pipelineWrites
-	multi       *multiState // nil outside MULTI
-	watches     watchedKeys
-	subscribing subscriptionBatch
-	subscriber  *subscriber // nil without subscriptions
-	monitor     *monitor    // nil before MONITOR
+	turnFlow     string // the application of the last AUTH, whose turns the connection also takes after RESET
+	parsed       int    // commands since the last read
+	releaseTurn  func() // nil outside a turn; see beginTurn
+	written      int    // bytes since the last turn; see chargeOutput
+	batch        pipelineBatch
+	writes       pipelineWrites
+	failedSwitch bool        // until the end of the pipeline; see recordFailedSwitch
+	multi        *multiState // nil outside MULTI
+	watches      watchedKeys
+	subscribing  subscriptionBatch
+	subscriber   *subscriber // nil without subscriptions
+	monitor      *monitor    // nil before MONITOR
 
 	mu     sync.Mutex // guards client; the connection's own goroutine may read it without the lock
 	client clientInfo

@@ -68,5 +68,6 @@ func (c *conn) mayPipelineContinue() bool {
 func (c *conn) endPipelineIfComplete() {
 	if !c.mayPipelineContinue() {
 		c.writes = pipelineWrites{}
+		c.failedSwitch = false
 	}
 }

@@ -104,3 +104,13 @@ func TestWatch_OnlyImmediateRetryReplacesShedOne(t *testing.T) {
 		w.play(want, "MULTI", "INCR k", "EXEC")
 	}
 }
+
+func TestPipeline_DoesNotContinueInWrongDatabase(t *testing.T) {
+	t.Parallel()
+	h, w := openPipe(t, redis.DefaultConfig())
+	w.play("+OK", "SET kept v")
+	h.failCall(1, fairqueue.ErrOverloaded("writes"))
+	w.repeat(1, "MULTI\r\nSELECT 1\r\nSET k v\r\nEXEC\r\nFLUSHDB\r\n",
+		"+OK", "+QUEUED", "+QUEUED", "-REJECTED …", "-REJECTED …")
+	w.play(":1", "EXISTS kept")
+}
