@@ -8,7 +8,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // A blocked reader waits out a temporary failure, such as an election. If it got the error, it would send "$" again and
@@ -74,7 +73,7 @@ func (c *conn) awaitEntries(read *streamRead) (keyspace.Reply, error) {
 		reply, err := c.tryRead(read)
 		wait := read.waiter
 		switch {
-		case isTemporary(err):
+		case isTemporary(err): // a read goes through the log if it finds an expired key, so its outcome can be unknown
 			if read.started && deadlinePassed(read.deadline) {
 				return null, nil
 			}
@@ -130,10 +129,4 @@ func (r *streamRead) outlastsFailure(began time.Time, requestTimeout time.Durati
 		return time.Since(r.failingSince) < requestTimeout
 	}
 	return time.Since(r.failingSince) < maxReadOutage
-}
-
-// isTemporary reports whether the same request may soon succeed at this node.
-func isTemporary(err error) bool {
-	// A read goes through the log if it finds an expired key.
-	return isTemporaryRejection(err) || session.CodeOf(err) == session.CodeOutcomeUnknown
 }

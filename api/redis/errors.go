@@ -81,3 +81,17 @@ func (c *conn) sendServiceError(err error) {
 	}
 	c.out.WriteReply(keyspace.ErrorReply(keyspace.Error(prefix + message)))
 }
+
+// isTemporary reports whether the same request may soon succeed at this node.
+func isTemporary(err error) bool {
+	return isTemporaryRejection(err) || session.CodeOf(err) == session.CodeOutcomeUnknown
+}
+
+// isTemporaryRejection reports whether err is temporary, and the request has had no effect.
+func isTemporaryRejection(err error) bool {
+	switch session.CodeOf(err) {
+	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeTooStale, session.CodeIndexTimeout:
+		return true
+	}
+	return false
+}

@@ -17,11 +17,11 @@ const errFailedSwitch keyspace.Error = "REJECTED an earlier SELECT or AUTH of th
 // would have changed their database or application.
 func (c *conn) recordFailedSwitch(err error, requests ...request) {
 	isShed := isTemporary(err) || errors.Is(err, resp.ErrBuffersFull)
-	if isShed && slices.ContainsFunc(requests, switchesKeys) {
+	if isShed && slices.ContainsFunc(requests, switchesKeyspace) {
 		c.failedSwitch = true
 	}
 }
 
-func switchesKeys(r request) bool {
+func switchesKeyspace(r request) bool {
 	return r.command != nil && slices.Contains([]string{"select", "auth", "hello"}, r.command.name)
 }

@@ -3,7 +3,6 @@ package redis
 import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // After one LOADING, go-redis and redis-py send the whole pipeline again (findings/pipeline-replay.sh). That reply is
@@ -43,14 +42,6 @@ func (w *pipelineWrites) removeRejected(pending []pendingReply, results []contra
 			results = results[1:]
 		}
 	}
-}
-
-func isTemporaryRejection(err error) bool {
-	switch session.CodeOf(err) {
-	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeTooStale, session.CodeIndexTimeout:
-		return true
-	}
-	return false
 }
 
 // mayReplayPipeline reports whether the client can send the current pipeline again without repeating a write.
