@@ -19,8 +19,8 @@ const (
 	pollInterval = time.Second
 	// maxRetryDelay is the longest time between two attempts to revalidate a session while its provider fails.
 	maxRetryDelay = time.Minute
-	// firstRecordPause follows the first failure to record a result. It doubles up to pollInterval.
-	firstRecordPause = 50 * time.Millisecond
+	// minRecordBackoff follows the first failure to record a result. It doubles up to pollInterval.
+	minRecordBackoff = 50 * time.Millisecond
 )
 
 // Service is the part of the session service that revalidation uses.
@@ -111,15 +111,15 @@ func (c *Client) revalidate(
 	return record(ctx, service, c.outcome(s, tokens, current, err))
 }
 
-// record retries through an overload or an election, for as long as the session's claim keeps other nodes away. A lost
-// result may be a revocation, or hold the only valid refresh token.
+// record writes a result, and retries temporary errors for up to maxRetryDelay. A lost result may be a revocation, or
+// hold the only valid refresh token.
 func record(ctx context.Context, service Service, r contract.Revalidation) error {
 	ctx, cancel := context.WithTimeout(ctx, maxRetryDelay)
 	defer cancel()
 	temporary := []session.Code{
 		session.CodeOverloaded, session.CodeNoQuorum, session.CodeUnavailable, session.CodeOutcomeUnknown,
 	}
-	for pause := firstRecordPause; ; pause = min(2*pause, pollInterval) {
+	for pause := minRecordBackoff; ; pause = min(2*pause, pollInterval) {
 		_, err := service.RecordRevalidation(ctx, r)
 		if !slices.Contains(temporary, session.CodeOf(err)) {
 			return err
