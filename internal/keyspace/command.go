@@ -158,6 +158,9 @@ func (c *Command) KeyIndexes(args []string) []int {
 // KeyRange returns the fixed key positions that COMMAND INFO reports.
 func (c *Command) KeyRange() (first, last, step int) { return c.Keys.First, c.Keys.Last, c.Keys.Step }
 
+// IsDeletion reports whether a command, in lower case, is one with which session libraries log out.
+func IsDeletion(command string) bool { return command == "del" || command == "unlink" }
+
 type runFunc = func(tx Tx, args []string) (Reply, error)
 
 // withTypedKey wraps a command so that its first argument is loaded as a key of type V; run gets the remaining

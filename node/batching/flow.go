@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -207,11 +208,9 @@ func isRevocation(c *fsmpb.Command) bool {
 
 // OnlyDeletes reports whether all commands of a transaction are deletions.
 func OnlyDeletes(t *fsmpb.Transaction) bool {
-	return !slices.ContainsFunc(t.GetOperations(), func(o *fsmpb.Operation) bool { return !IsDeletion(o.GetName()) })
+	doesMore := func(o *fsmpb.Operation) bool { return !keyspace.IsDeletion(o.GetName()) }
+	return !slices.ContainsFunc(t.GetOperations(), doesMore)
 }
-
-// IsDeletion reports whether a Redis command, in lower case, counts as a revocation.
-func IsDeletion(command string) bool { return command == "del" || command == "unlink" }
 
 // isChunkOfImport reports whether a command is a part of a large record that a restore or a migration sends. A limit
 // for clients must not reject it, because the cluster has already dropped its data.

@@ -32,7 +32,7 @@ func (k *authenticatedApp) admitWrite(ctx context.Context) error {
 
 func usesApplicationShare(c contract.Command) bool {
 	command := keyspace.Lookup(c.Name)
-	return command != nil && command.Flags&keyspace.Write != 0 && !batching.IsDeletion(command.Name)
+	return command != nil && command.Flags&keyspace.Write != 0 && !keyspace.IsDeletion(command.Name)
 }
 
 // acquireSlot waits for a slot in which to run tx. The log may have filled meanwhile, so a write is admitted again.

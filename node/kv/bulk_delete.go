@@ -9,7 +9,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/node/batching"
 )
 
 // needsBulkDeletion reports whether t is a deletion that err has rejected as too large for one transaction.
@@ -35,7 +34,7 @@ func isLargeDel(t contract.Transaction) bool {
 		return false
 	}
 	c := t.Commands[0]
-	return batching.IsDeletion(c.Name) && len(c.Args) > keysPerDel
+	return keyspace.IsDeletion(c.Name) && len(c.Args) > keysPerDel
 }
 
 // delInBatches runs DEL or UNLINK in steps, each with its own timeout.
