@@ -108,7 +108,7 @@ func (c *conn) executeBatch() {
 		results := c.execFirstTransactions(transactions)
 		took := time.Since(began)
 		transactions = transactions[len(results):]
-		c.writes.removeRejected(pending, results)
+		c.pipeline.removeRejected(pending, results)
 		size := 0
 		for _, result := range results {
 			size += keyspace.Array(result.Replies...).Size()
@@ -195,7 +195,7 @@ func (c *conn) sendPendingReplies(
 		}
 		switch {
 		case result.Err != nil || p.kind == replyKnown:
-			c.recordFailedSwitch(result.Err, p.queued...)
+			c.pipeline.recordSwitches(result.Err, p.queued...)
 			c.sendReply(p.request, p.reply, result.Err)
 		case result.Aborted:
 			c.sendReply(p.request, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
@@ -228,7 +228,7 @@ func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 		began := time.Now()
 		reply, err := c.runConnectionCommand(r)
 		r.took += time.Since(began)
-		c.recordFailedSwitch(err, r)
+		c.pipeline.recordSwitches(err, r)
 		c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })
 	}
 }
@@ -265,7 +265,7 @@ func (c *conn) buildReport(r request) (keyspace.Reply, error) {
 func (c *conn) sendReply(r request, reply keyspace.Reply, err error) {
 	if err != nil {
 		c.shed.recordFailure(r, err)
-		c.writes.removeIfRejected(&r, err)
+		c.pipeline.removeIfRejected(&r, err)
 		c.sendError(err)
 	} else {
 		c.out.WriteReply(reply)

@@ -55,7 +55,7 @@ type request struct {
 	prepared []keyspace.Reply
 	count    int // of its commands in the transaction
 
-	countsAsWrite bool          // see pipelineWrites
+	countsAsWrite bool          // see pipelinePart.writes
 	rejected      bool          // it was neither run nor queued
 	took          time.Duration // to produce its reply, together with the commands that ran in the same step
 }
@@ -123,7 +123,7 @@ func (c *conn) dispatch(f resp.Frame) {
 	queued := err == nil && c.multi != nil && r.command.flags&notQueued == 0
 	runsNow := local && !queued && r.command.flags&batched == 0
 	if err == nil && !queued {
-		c.writes.add(&r)
+		c.pipeline.add(&r)
 	}
 	if runsNow || c.batch.isFull() || c.subscriber != nil {
 		c.executeBatch()
@@ -180,8 +180,10 @@ func (c *conn) validateRequest(r request, sizeErr, syntaxErr error) error {
 		return syntaxErr
 	case c.multi != nil && r.command.flags&notInMulti != 0:
 		return unsupportedError(commandDisplayName(r.command.name) + " inside MULTI")
-	case c.failedSwitch && r.command.isDataCommand():
+	case c.pipeline.hasFailedSwitch() && r.command.isDataCommand():
 		return errFailedSwitch
+	case c.pipeline.isLateWrite(r):
+		return errLateWrite()
 	case c.monitor != nil && r.command.isDataCommand():
 		return errMonitorUsesKeys
 	case c.subscriber != nil && !c.out.RESP3 && r.command.flags&whileSubscribed == 0:

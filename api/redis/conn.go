@@ -46,18 +46,17 @@ type conn struct {
 	failedLogins int
 	keyless      keylessInput
 
-	turnFlow     string // the application of the last AUTH, whose turns the connection also takes after RESET
-	parsed       int    // commands since the last read
-	releaseTurn  func() // nil outside a turn; see beginTurn
-	written      int    // bytes since the last turn; see chargeOutput
-	batch        pipelineBatch
-	writes       pipelineWrites
-	failedSwitch bool        // until the end of the pipeline; see recordFailedSwitch
-	multi        *multiState // nil outside MULTI
-	watches      watchedKeys
-	subscribing  subscriptionBatch
-	subscriber   *subscriber // nil without subscriptions
-	monitor      *monitor    // nil before MONITOR
+	turnFlow    string // the application of the last AUTH, whose turns the connection also takes after RESET
+	parsed      int    // commands since the last read
+	releaseTurn func() // nil outside a turn; see beginTurn
+	written     int    // bytes since the last turn; see chargeOutput
+	batch       pipelineBatch
+	pipeline    pipeline
+	multi       *multiState // nil outside MULTI
+	watches     watchedKeys
+	subscribing subscriptionBatch
+	subscriber  *subscriber // nil without subscriptions
+	monitor     *monitor    // nil before MONITOR
 
 	mu     sync.Mutex // guards client; the connection's own goroutine may read it without the lock
 	client clientInfo
@@ -173,6 +172,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	n, err := c.flushAndRead(p)
 	c.keyless.bytes += n
+	c.pipeline.current.bytes += n
 	c.noteRead(n)
 	return n, err
 }
@@ -183,7 +183,9 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		return n, nil
 	}
 	c.flush()
-	c.endPipelineIfComplete()
+	if !c.hasUnparsedInput() {
+		c.pipeline.endPart()
+	}
 	c.pauseIfShed()
 	for deadline := c.readDeadline(); c.transport.ahead.Len() > 0 || !c.shouldStopBlocking(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {

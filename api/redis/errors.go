@@ -56,10 +56,7 @@ func (c *conn) sendServiceError(err error) {
 		message = e.Field + ": " + message
 	}
 	if isTemporaryRejection(err) {
-		prefix = "LOADING Hydrastore is temporarily unavailable: "
-		if !c.mayReplayPipeline() {
-			prefix = "REJECTED retry only this command of the pipeline: "
-		}
+		prefix = c.temporaryRejectionPrefix()
 	}
 	switch e.Code {
 	case session.CodeUnavailable:

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -13,15 +12,38 @@ import (
 
 const errFailedSwitch keyspace.Error = "REJECTED an earlier SELECT or AUTH of this pipeline has failed"
 
-// recordFailedSwitch rejects the further data commands of a pipeline, if one of the requests that err has prevented
-// would have changed their database or application.
-func (c *conn) recordFailedSwitch(err error, requests ...request) {
-	isShed := isTemporary(err) || errors.Is(err, resp.ErrBuffersFull)
-	if isShed && slices.ContainsFunc(requests, switchesKeyspace) {
-		c.failedSwitch = true
+// switchKinds is a set of the things that a command can change about its connection's keyspace.
+type switchKinds uint8
+
+const (
+	switchesDatabase switchKinds = 1 << iota
+	switchesApplication
+)
+
+func switchKindsOf(requests []request) (kinds switchKinds) {
+	for _, r := range requests {
+		switch {
+		case r.command == nil:
+		case r.command.name == "select":
+			kinds |= switchesDatabase
+		case r.command.name == "auth" || r.command.name == "hello":
+			kinds |= switchesApplication
+		}
+	}
+	return kinds
+}
+
+// recordSwitches takes the outcome of requests. If a switch among them is shed, the further data commands of its
+// pipeline are rejected, until a later part repeats it.
+func (p *pipeline) recordSwitches(err error, requests ...request) {
+	switch {
+	case err == nil:
+		p.previous.failedSwitches &^= switchKindsOf(requests)
+	case isTemporary(err) || errors.Is(err, resp.ErrBuffersFull):
+		p.current.failedSwitches |= switchKindsOf(requests)
 	}
 }
 
-func switchesKeyspace(r request) bool {
-	return r.command != nil && slices.Contains([]string{"select", "auth", "hello"}, r.command.name)
+func (p *pipeline) hasFailedSwitch() bool {
+	return p.current.failedSwitches != 0 || (p.previous.failedSwitches != 0 && p.mayBeSplit())
 }

@@ -43,6 +43,12 @@ func openPipe(t *testing.T, config redis.Config) (*fixture, *wire) {
 		t.Fatal(err)
 	}
 	h.server = server
+	return h, h.openPipe()
+}
+
+// openPipe returns a further authenticated connection to the server of func openPipe.
+func (h *fixture) openPipe() *wire {
+	t, server := h.t, h.server
 	client, accepted := net.Pipe()
 	l := pipeListener{conns: make(chan net.Conn, 1)}
 	l.conns <- accepted
@@ -54,7 +60,7 @@ func openPipe(t *testing.T, config redis.Config) (*fixture, *wire) {
 	})
 	w := &wire{t, client, bufio.NewReader(client)}
 	w.play("+OK", "AUTH "+h.secret.Reveal())
-	return h, w
+	return w
 }
 
 func TestRejections_SlowDownTheirConnection(t *testing.T) {
@@ -85,9 +91,9 @@ func TestRejections_ArePacedByTheirSize(t *testing.T) {
 		replies []string
 		want    time.Duration
 	}{
-		"command":     {overloaded, set, []string{"-LOADING …"}, time.Second},
-		"transaction": {overloaded, "MULTI\r\n" + set + "EXEC\r\n", []string{"+OK", "+QUEUED", "-LOADING …"}, time.Second},
-		"no quorum":   {contract.ErrNoQuorum(), set, []string{"-LOADING …"}, 0},
+		"command":     {overloaded, set, []string{"-REJECTED …"}, time.Second},
+		"transaction": {overloaded, "MULTI\r\n" + set + "EXEC\r\n", []string{"+OK", "+QUEUED", "-REJECTED …"}, time.Second},
+		"no quorum":   {contract.ErrNoQuorum(), set, []string{"-REJECTED …"}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -122,8 +128,8 @@ func TestRejections_SizeDelaysNoPipeline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, w := openPipe(t, redis.DefaultConfig())
 		h.fail(fairqueue.ErrOverloaded("writes"))
-		const rejected = "-LOADING …"
-		replies := append(slices.Repeat([]string{"-REJECTED …"}, 8), rejected)
+		const rejected = "-REJECTED …"
+		replies := slices.Repeat([]string{rejected}, 9)
 		set := encode("SET", "k", strings.Repeat("v", fiftyRejections))
 		if took := w.repeat(1, strings.Repeat(set, 9), replies...); took != 0 {
 			t.Errorf("a pipeline took %v, want no pause", took)

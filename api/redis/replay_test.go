@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -76,6 +78,57 @@ func TestPipeline_ContinuesBeyondFullRead(t *testing.T) {
 	w.repeat(1, set+"INCR n\r\n", "-REJECTED …", ":1")
 }
 
+// With hiredis, redis-py sends a command of this size separately from the rest of its pipeline.
+var longSet = encode("SET", "k", strings.Repeat("v", 6001))
+
+func TestPipeline_ContinuesAroundLongPart(t *testing.T) {
+	t.Parallel()
+	const loading, rejected = "-LOADING …", "-REJECTED …"
+	const incr, get = "INCR n\r\n", "GET n\r\n"
+	longRead := encode("EXISTS", strings.Repeat("k", 6001))
+	session := encode("SET", "k", strings.Repeat("v", 1100))
+	for name, test := range map[string]struct {
+		parts   []string
+		call    int64
+		replies [][]string
+	}{
+		"long part first":      {[]string{longSet, incr}, 1, [][]string{{rejected}, {":1"}}},
+		"long part last":       {[]string{incr, longSet}, 2, [][]string{{":1"}, {rejected}}},
+		"after long part":      {[]string{longSet, get}, 2, [][]string{{"+OK"}, {rejected}}},
+		"after long read":      {[]string{incr, longRead, get}, 3, [][]string{{":1"}, {":0"}, {rejected}}},
+		"after one TLS record": {[]string{session + incr, incr}, 2, [][]string{{"+OK", ":1"}, {rejected}}},
+		"two short parts":      {[]string{longSet, incr, incr}, 3, [][]string{{"+OK"}, {":1"}, {loading}}},
+		"ordinary sessions":    {[]string{session, session}, 2, [][]string{{"+OK"}, {loading}}},
+		"ordinary transaction": {
+			[]string{"MULTI\r\n" + session + incr + "EXEC\r\n"}, 1, [][]string{{"+OK", "+QUEUED", "+QUEUED", loading}},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h, w := openPipe(t, redis.DefaultConfig())
+			h.failCall(test.call, fairqueue.ErrOverloaded("writes"))
+			for i, part := range test.parts {
+				w.repeat(1, part, test.replies[i]...)
+			}
+		})
+	}
+}
+
+func TestPipeline_RunsNoLateWriteAfterLoading(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h, w := openPipe(t, redis.DefaultConfig())
+		w.play("+OK", "SET session v")
+		h.failCall(1, fairqueue.ErrOverloaded("writes"))
+		w.play("-LOADING …", "INCR n")
+		w.repeat(1, longSet, "-REJECTED …")
+		w.repeat(1, "INCR n\r\nDEL session\r\nEXISTS n k\r\n", "-REJECTED …", ":1", ":0")
+		w.repeat(1, longSet, "-REJECTED …")
+		time.Sleep(2 * time.Second)
+		w.repeat(1, longSet, "+OK")
+	})
+}
+
 func TestGoRedis_RepeatsShedSubscription(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -113,4 +166,18 @@ func TestPipeline_DoesNotContinueInWrongDatabase(t *testing.T) {
 	w.repeat(1, "MULTI\r\nSELECT 1\r\nSET k v\r\nEXEC\r\nFLUSHDB\r\n",
 		"+OK", "+QUEUED", "+QUEUED", "-REJECTED …", "-REJECTED …")
 	w.play(":1", "EXISTS kept")
+}
+
+func TestPipeline_DoesNotContinueInWrongDatabaseInLaterPart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h, w := openPipe(t, redis.DefaultConfig())
+		h.failCall(1, fairqueue.ErrOverloaded("writes"))
+		w.repeat(1, "MULTI\r\nSELECT 1\r\n"+longSet+"EXEC\r\n", "+OK", "+QUEUED", "+QUEUED", "-REJECTED …")
+		w.repeat(2, longSet, "-REJECTED an earlier SELECT …")
+		w.play("+OK", "AUTH "+h.secret.Reveal())
+		w.repeat(1, longSet, "-REJECTED an earlier SELECT …")
+		w.play("+OK", "SELECT 1")
+		w.repeat(1, longSet, "+OK")
+	})
 }

@@ -76,7 +76,7 @@ func (c *conn) rejectCommand(r request, err error) {
 		c.watches.failed = true
 	}
 	c.watches.retryable = nil
-	c.recordFailedSwitch(err, r)
+	c.pipeline.recordSwitches(err, r)
 	r.rejected = true
 	c.enqueueReadyReply(r, keyspace.Reply{}, err)
 }
