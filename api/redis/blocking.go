@@ -93,12 +93,13 @@ func (c *conn) awaitPop(pop contract.Command, w *popWaiter, setDeadline func()) 
 			return keyspace.Reply{}, err
 		}
 	}
-	queues.waitForEarlierWaiters(c.requestContext(), w)
+	queues.waitForEarlierWaiters(c.requestContext(), w, c.awaitIOTurnInCrowd)
 	for {
 		w.signaled.Store(false)
 		began := time.Now()
 		replies, err := runTransaction(c.requestContext(), c.keyspace, pop)
-		if err == nil && !replies[0].IsNull() {
+		w.foundNothing = err == nil && replies[0].IsNull()
+		if err == nil && !w.foundNothing {
 			return replies[0], nil
 		}
 		if c.client.blocked && errors.Is(err, keyspace.ErrWrongType) {

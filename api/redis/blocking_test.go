@@ -7,8 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
@@ -152,4 +154,26 @@ func TestBlockingPop_EndsWithTheKey(t *testing.T) {
 	w := h.block("BLPOP q 0")
 	h.deleteApplication()
 	w.expect("-NOAUTH …")
+}
+
+func TestBlockingPop_TimeoutWakesNoOtherClient(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		config := redis.DefaultConfig()
+		config.SubscriptionLease = time.Hour // its renewals wake blocked clients
+		h, first := openPipe(t, config)
+		second := h.openPipe()
+		first.send("BLPOP q 1\r\n")
+		synctest.Wait()
+		second.send("BLPOP q 0\r\n")
+		synctest.Wait()
+		before := h.execs.Load()
+		first.expect("null array")
+		synctest.Wait()
+		if attempts := h.execs.Load() - before; attempts != 1 {
+			t.Errorf("the timeout has caused %d attempts, want only that of its own client", attempts)
+		}
+		first.play(":1", "RPUSH q element")
+		second.expect(`["q" "element"]`)
+	})
 }

@@ -35,13 +35,15 @@ func (w *waiter) signal() {
 type popWaiter struct {
 	*waiter
 
+	foundNothing bool // the last attempt has shown that all keys are empty; owned by the client's goroutine
+
 	// Guarded by popWaiterQueues.mu.
 	parked bool          // an attempt has found nothing
 	retry  chan struct{} // non-nil while this blocked client is due to retry its pop; closed after the retry
 }
 
 // popWaiterQueues serves blocked clients in order of arrival. A write signals the first waiter of the key, and a waiter
-// that leaves signals the next.
+// that leaves signals the next, unless it knows that the key is empty.
 type popWaiterQueues struct {
 	mu     sync.Mutex
 	queues shrinkingMap[blockingKey, []*popWaiter]
@@ -51,6 +53,7 @@ func (q *popWaiterQueues) addWaiter(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	w.parked = false
+	w.foundNothing = false
 	for _, key := range w.keys {
 		q.queues.put(key, append(q.queues.get(key), w))
 	}
@@ -66,11 +69,13 @@ func (q *popWaiterQueues) isBehindBlockedWaiter(w *popWaiter) bool {
 
 // waitForEarlierWaiters delays a new client's pop while clients that blocked earlier on the same keys retry theirs.
 // Clients that have not found a list empty do not wait for each other, so pops from a long list run concurrently.
-func (q *popWaiterQueues) waitForEarlierWaiters(ctx context.Context, w *popWaiter) {
+// The end of one retry wakes all new clients, so each then calls takeTurn.
+func (q *popWaiterQueues) waitForEarlierWaiters(ctx context.Context, w *popWaiter, takeTurn func()) {
 	for _, key := range w.keys {
 		for retry := q.firstWaiterRetryChan(key); retry != nil; retry = q.firstWaiterRetryChan(key) {
 			select {
 			case <-retry:
+				takeTurn()
 			case <-ctx.Done():
 				return
 			}
@@ -105,6 +110,7 @@ func (q *popWaiterQueues) removeWaiter(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	w.finishPopAttempt()
+	mayLeaveElements := !w.foundNothing || w.signaled.Load()
 	for _, key := range w.keys {
 		i := slices.Index(q.queues.get(key), w)
 		queue := slices.Delete(q.queues.get(key), i, i+1)
@@ -116,7 +122,7 @@ func (q *popWaiterQueues) removeWaiter(w *popWaiter) {
 			queue = slices.Clone(queue)
 		}
 		q.queues.put(key, queue)
-		if i == 0 {
+		if i == 0 && mayLeaveElements {
 			queue[0].wakeToRetryPop()
 		}
 	}
