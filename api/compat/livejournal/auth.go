@@ -47,12 +47,27 @@ func (r *request) callWithCredentials() (contract.Call, error) {
 	return call, nil
 }
 
-// authenticateCookie returns the key of the first cookie that is valid for the user, and renews its session if due. It
-// also returns the names of the cookies that were sent.
-func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.Key, []string, error) {
+// cookieSession is the session that a request's cookies identify.
+type cookieSession struct {
+	call        contract.Call // with its key
+	checked     session.CheckResult
+	cookieNames []string // of all session cookies that were sent
+}
+
+// authenticateCookie is findCookieSession, but renews the session if due and returns its key.
+func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.Key, error) {
+	found, err := h.findCookieSession(ctx, r)
+	if err != nil {
+		return session.Key{}, err
+	}
+	return found.call.Key, h.renewSession(ctx, found.call, found.checked)
+}
+
+// findCookieSession returns the session of the first cookie that is valid for the user. It writes nothing.
+func (h *handler) findCookieSession(ctx context.Context, r *request) (cookieSession, error) {
 	wrong := contract.ErrWrongCredentials()
 	if r.headers.Get(cookieHeader) != cookieValue {
-		return session.Key{}, nil, wrong
+		return cookieSession{}, wrong
 	}
 	keys, names := r.sessionKeysFromCookies()
 	for _, key := range keys {
@@ -63,13 +78,13 @@ func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.K
 		case session.CodeOf(err) == session.CodeUnauthenticated:
 			continue
 		case err != nil:
-			return session.Key{}, nil, err
+			return cookieSession{}, err
 		case checked.User != r.user:
 			continue
 		}
-		return key, names, h.renewSession(ctx, call, checked)
+		return cookieSession{call: call, checked: checked, cookieNames: names}, nil
 	}
-	return session.Key{}, nil, wrong
+	return cookieSession{}, wrong
 }
 
 // renewSession extends a session only when less than half of its idle timeout is left.

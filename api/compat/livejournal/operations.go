@@ -35,7 +35,7 @@ func (h *handler) login(ctx context.Context, r *request) (reply, error) {
 // authenticate verifies the request's cookie or credentials.
 func (h *handler) authenticate(ctx context.Context, r *request) error {
 	if r.usesCookieAuth() {
-		_, _, err := h.authenticateCookie(ctx, r)
+		_, err := h.authenticateCookie(ctx, r)
 		return err
 	}
 	call, err := r.callWithCredentials()
@@ -48,7 +48,7 @@ func (h *handler) authenticate(ctx context.Context, r *request) error {
 
 func (h *handler) generateSession(ctx context.Context, r *request) (reply, error) {
 	if r.usesCookieAuth() {
-		if _, _, err := h.authenticateCookie(ctx, r); err != nil {
+		if _, err := h.authenticateCookie(ctx, r); err != nil {
 			return reply{}, err
 		}
 		return reply{}, newValidationError(codeArguments,
@@ -77,36 +77,29 @@ func (h *handler) generateSession(ctx context.Context, r *request) (reply, error
 }
 
 func (h *handler) expireSessions(ctx context.Context, r *request) (reply, error) {
-	var out reply
-	call := r.call
-	if r.usesCookieAuth() {
-		key, names, err := h.authenticateCookie(ctx, r)
-		if err != nil {
-			return reply{}, err
-		}
-		call.Key = key
-		if r.args.expireAll {
-			out.cookies = names
-		}
-	} else {
-		var err error
-		if call, err = r.callWithCredentials(); err != nil {
-			return reply{}, err
-		}
-	}
 	numbers := parseNumericSessionIDs(r.ids)
-	switch {
-	case r.args.expireAll:
-		return out, h.expireAllSessions(ctx, call, r.user)
-	case len(numbers) == 0:
-		if r.usesCookieAuth() {
-			return out, nil
-		}
-		_, err := h.service.Identify(ctx, call) // nothing to do, but still authenticate
-		return out, err
+	if !r.args.expireAll && len(numbers) == 0 {
+		return reply{}, h.authenticate(ctx, r) // nothing to do, but still authenticate
 	}
-	_, err := h.service.RevokeUserSessions(ctx, call, r.user, session.UserSessionFilter{Numbers: numbers})
-	return out, err
+	call, cookieNames, err := h.revocationCall(ctx, r)
+	if err != nil {
+		return reply{}, err
+	}
+	if r.args.expireAll {
+		return reply{cookies: cookieNames}, h.expireAllSessions(ctx, call, r.user)
+	}
+	_, err = h.service.RevokeUserSessions(ctx, call, r.user, session.UserSessionFilter{Numbers: numbers})
+	return reply{}, err
+}
+
+// revocationCall does not renew a cookie's session, because that write can be shed. The revocation itself touches it.
+func (h *handler) revocationCall(ctx context.Context, r *request) (_ contract.Call, cookieNames []string, _ error) {
+	if !r.usesCookieAuth() {
+		call, err := r.callWithCredentials()
+		return call, nil, err
+	}
+	found, err := h.findCookieSession(ctx, r)
+	return found.call, found.cookieNames, err
 }
 
 // expireAllSessions revokes all of a user's sessions except permanent ones, which this protocol does not manage.
@@ -136,7 +129,7 @@ func (h *handler) checkSession(ctx context.Context, r *request) (reply, error) {
 	if !r.usesCookieAuth() {
 		return out, h.authenticate(ctx, r)
 	}
-	key, _, err := h.authenticateCookie(ctx, r)
+	key, err := h.authenticateCookie(ctx, r)
 	if err != nil {
 		return reply{}, err
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -42,6 +44,27 @@ func TestErrors_FromService(t *testing.T) {
 			s.wantFault(v.code, v.text, call(mode, "username", "test", "password", password, "expireall", "1"))
 		}
 	}
+}
+
+func TestSessionExpire_SucceedsIfRenewalIsShed(t *testing.T) {
+	t.Parallel()
+	service := nodetest.New(t, nodetest.Options{})
+	s := &fixture{t: t}
+	s.serve(service)
+	idle := session.PolicyChange{IdleTimeout: new(time.Hour)}
+	_, err := service.PutPolicy(t.Context(), contract.Call{Operator: true}, livejournal.DefaultConfig().Short, idle)
+	if err != nil {
+		t.Fatal(err)
+	}
+	service.AddUser(t, "test", password)
+	cookie := withCookie(s.generate())
+	service.Log.Stall(50 * time.Minute)
+	service.Log.ShedCommands(func(c *fsmpb.Command) bool { return c.GetTouchSession() != nil })
+	if got := s.flat(byCookie, cookie...); got["success"] != "FAIL" {
+		t.Fatalf("got %v, want the rejection of the renewal", got)
+	}
+	s.wantOK("mode=sessionexpire&user=test&auth_method=cookie&expireall=1", cookie...)
+	s.wantFail("Invalid password", byCookie, cookie...)
 }
 
 func TestConfig(t *testing.T) {
