@@ -138,6 +138,8 @@ func (o *options) definePressureFlags(flags *flag.FlagSet) *string {
 		"with -pressure: views per second of the second application, and of the site")
 	flags.BoolVar(&o.pressure.separate, "separate", false,
 		"with -pressure: give the bystanders their own servers, to measure the machine's part of their latency")
+	flags.Float64Var(&o.pressure.load, "load", 0,
+		"with -pressure: offer this multiple of the capacity in the cases that measure one (default: 2.5 or 10)")
 	var names []string
 	for _, c := range pressureCases() {
 		names = append(names, c.name)
@@ -160,6 +162,9 @@ func (o *options) parsePressureFlags(names string) error {
 	}
 	if o.pressure.separate && !o.underPressure {
 		return errors.New("-separate requires -pressure")
+	}
+	if o.pressure.load != 0 && (o.pressure.load < 0 || !o.underPressure) {
+		return errors.New("-load requires -pressure, and must be positive")
 	}
 	if o.pressure.bystanderRate < 1 {
 		return errors.New("-bystander-rate must be positive")

@@ -31,6 +31,9 @@ type pressureOptions struct {
 	// separate gives the bystanders servers of their own. They then share only the machine with the caller, so their
 	// latency is what perfect isolation would achieve on it.
 	separate bool
+	// load replaces pressureCase.multiple unless it is 0. Below 1, the servers get only what a perfect admission control
+	// would let pass, and need to reject nothing.
+	load float64
 }
 
 // pressureRow is the result of one case on one target. Rates are per second.
@@ -172,7 +175,7 @@ func (o pressureOptions) measureCase(
 	callers := connectCallers(running, c.connections, newCaller)
 	work.Go(func() { row.PeakMemory, memoryErr = p.peakResident(running) })
 	if c.multiple > 0 {
-		work.Go(func() { requests.offer(running, callers, c.multiple*row.Capacity) })
+		work.Go(func() { requests.offer(running, callers, cmp.Or(o.load, c.multiple)*row.Capacity) })
 	} else {
 		work.Go(func() { requests.hammer(running, callers) })
 	}

@@ -65,6 +65,8 @@ func pressureCases() []pressureCase {
 		{name: "abandoned-writes", connections: 1000, noControl: true, prepare: abandonedWrites},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
+		{name: "all-callers", connections: 9000, noControl: true, prepare: allCallers},
+		{name: "all-callers-large-heap", connections: 9000, noControl: true, prepare: allCallersWithLargeHeap},
 	}
 }
 
@@ -431,4 +433,31 @@ func proxiedHeaders(_ context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller {
 		return &caller{address: p.apis[nth%len(p.apis)], request: func(int) []byte { return request }, read: httpResponse}
 	}, nil
+}
+
+// allCallers combines the floods of an application, a service and unauthenticated clients, which wait in different
+// queues.
+func allCallers(ctx context.Context, p *target) (callerFactory, error) {
+	var kinds []callerFactory
+	for _, prepare := range []func(context.Context, *target) (callerFactory, error){
+		saves(20_000), blockedPops, abandonedCommands, nestedLogins, wrongPasswords, repeatedLogouts, unknownKeys,
+	} {
+		kind, err := prepare(ctx, p)
+		if err != nil {
+			return nil, err
+		}
+		kinds = append(kinds, kind)
+	}
+	return func(nth int) *caller { return kinds[nth%len(kinds)](nth / len(kinds)) }, nil
+}
+
+// allCallersWithLargeHeap first stores millions of small elements, which each garbage collection must visit.
+func allCallersWithLargeHeap(ctx context.Context, p *target) (callerFactory, error) {
+	const sets, members = 5, 1_000_000
+	for i := range sets {
+		if err := fillCollection(ctx, p, members, "SADD", fmt.Sprint("members", i), member); err != nil {
+			return nil, err
+		}
+	}
+	return allCallers(ctx, p)
 }
