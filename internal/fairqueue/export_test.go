@@ -42,3 +42,15 @@ func (t *Turns) SetScheduler(s Scheduler) { t.scheduler = s }
 
 // NewCostCheckpointOn is newCostCheckpoint.
 func NewCostCheckpointOn(s Scheduler) func(time.Duration) { return newCostCheckpoint(s) }
+
+// Contention is contention.
+type Contention = contention
+
+// Queues returns the number of queues with a long backlog.
+func (c *Contention) Queues() int64 { return c.queues.Load() }
+
+// SetContention replaces that of the process. It must precede all other calls.
+func (s *Semaphore) SetContention(c *Contention) { s.contender.contention = c }
+
+// SetContention is Semaphore.SetContention.
+func (t *Turns) SetContention(c *Contention) { t.slots.SetContention(c) }

@@ -29,6 +29,14 @@ func (q *Queue[K, T]) Len() int { return q.count }
 // hasGroup reports whether any path with this first element has an item.
 func (q *Queue[K, T]) hasGroup(group K) bool { return q.root.byKey[group] != nil }
 
+// groupCost returns the cost of the items whose path has this first element.
+func (q *Queue[K, T]) groupCost(group K) time.Duration {
+	if !q.hasGroup(group) {
+		return 0
+	}
+	return q.root.byKey[group].cost
+}
+
 // Push appends a request to the flow at path. A cost below 1 counts as 1.
 func (q *Queue[K, T]) Push(path []K, cost time.Duration, value T) *Item[K, T] {
 	if q.count == 0 {

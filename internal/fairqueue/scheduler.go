@@ -24,6 +24,11 @@ func simulatedScheduler(yield func()) scheduler {
 	return scheduler{yield: yield, pause: yield, processTime: realTime}
 }
 
+// reducedBy returns processTime for a backlog that makes up for less of a delay.
+func (s scheduler) reducedBy(r reduction) func(time.Duration) time.Duration {
+	return func(delay time.Duration) time.Duration { return r.apply(s.processTime(delay)) }
+}
+
 func realTime(delay time.Duration) time.Duration { return delay }
 
 const (

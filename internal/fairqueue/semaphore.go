@@ -22,10 +22,11 @@ type Semaphore struct {
 	pause     func() // at the end of a time slice; nil = no time slices
 	admitsAll bool   // see TurnsConfig.AdmitsAll
 
-	mu      sync.Mutex
-	free    int
-	held    map[string]int // by flow
-	waiting Queue[string, slotRequest]
+	mu        sync.Mutex
+	free      int
+	held      map[string]int // by flow
+	waiting   Queue[string, slotRequest]
+	contender contender // follows waiting
 }
 
 // slotRequest is a caller that waits for a slot.
@@ -41,6 +42,7 @@ type handover struct {
 	flow       string    // that has released the slot
 	slice      timeSlice // of the slot
 	hasBacklog bool      // more requests of the new holder's flow are waiting
+	reduction  reduction // of that backlog
 
 	withoutSlot bool // the request may start but has nothing to release; only for Turns
 }
@@ -67,6 +69,7 @@ func NewFlowLimit(slots int, work string) *Semaphore {
 // rests whatever its context. WithTimeSlices returns s, and must precede all other calls.
 func (s *Semaphore) WithTimeSlices() *Semaphore {
 	s.pause = Pause
+	s.contender.contention = &processContention
 	return s
 }
 
@@ -129,10 +132,10 @@ func (s *slot) continueTimeSlice(from *handover) {
 		s.slice = from.slice
 	}
 	if waited := time.Since(from.at); waited > idlePause { // for a processor
-		s.slice.extend(waited)
+		s.slice.extend(from.reduction.apply(waited))
 	}
-	if s.slice.isUsedUp() && from.hasBacklog {
-		s.slice.renew(s.semaphore.pause, realTime)
+	if s.slice.isUsedUp(from.reduction) && from.hasBacklog {
+		s.slice.renew(s.semaphore.pause, from.reduction.apply)
 	}
 	s.began = time.Now()
 }
@@ -165,7 +168,9 @@ func (s *Semaphore) takeSlotOrEnqueue(
 	if !s.admitsAll && !admits(ctx, path, slotCost) {
 		return nil, false
 	}
-	return s.waiting.Push(path, slotCost, slotRequest{flow: flow, granted: make(chan struct{})}), true
+	request := s.waiting.Push(path, slotCost, slotRequest{flow: flow, granted: make(chan struct{})})
+	s.contender.update(s.waiting.Len())
+	return request, true
 }
 
 // await reports whether the request got a slot in time.
@@ -183,6 +188,7 @@ func (s *Semaphore) await(ctx context.Context, request *Item[string, slotRequest
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	grantedMeanwhile := !s.waiting.Remove(request)
+	s.contender.update(s.waiting.Len())
 	return grantedMeanwhile
 }
 
@@ -208,22 +214,27 @@ func (s *Semaphore) release(flow string, slice timeSlice) {
 	for next := s.waiting.NextInGroup(s.mayRunLocked); next != nil; next = s.waiting.NextInGroup(s.mayRunLocked) {
 		s.waiting.Serve(next)
 		s.takeSlotLocked(next.Value.flow)
-		hasBacklog := s.waiting.hasGroup(next.Value.flow)
-		next.Value.from = handover{at: time.Now(), flow: flow, slice: slice, hasBacklog: hasBacklog}
+		backlog := int(s.waiting.groupCost(next.Value.flow) / slotCost)
+		next.Value.from = handover{
+			at: time.Now(), flow: flow, slice: slice, hasBacklog: backlog > 0, reduction: s.contender.reductionOf(backlog),
+		}
 		close(next.Value.granted)
 	}
+	s.contender.update(s.waiting.Len())
 }
 
-// startWithoutSlot ends the wait of the next n requests, or of all if there are fewer.
+// startWithoutSlot ends the wait of the next n requests, or of all if there are fewer. Contention reduces n.
 func (s *Semaphore) startWithoutSlot(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	n = int(float64(n) * float64(1-s.contender.reductionOf(s.waiting.Len())))
 	for range min(n, s.waiting.Len()) {
 		next := s.waiting.Next()
 		s.waiting.Serve(next)
 		next.Value.from = handover{withoutSlot: true}
 		close(next.Value.granted)
 	}
+	s.contender.update(s.waiting.Len())
 }
 
 // ErrShed is the cause of every error of ErrOverloaded.

@@ -47,7 +47,7 @@ type timeSlice struct {
 // use counts at most the rest of the slice, because a long duration is often a wait for a lock or the collector.
 func (s *timeSlice) use(d time.Duration) { s.used = min(s.used+d, minTimeSlice) }
 
-func (s *timeSlice) isUsedUp() bool { return s.used >= minTimeSlice }
+func (s *timeSlice) isUsedUp(r reduction) bool { return s.used >= r.apply(minTimeSlice) }
 
 // renew rests, and begins the next slice. lostTime converts the excess of the rest to the time that is made up for.
 func (s *timeSlice) renew(pause func(), lostTime func(time.Duration) time.Duration) {
@@ -68,8 +68,8 @@ func NewCheckpoint(pause func()) (checkpoint func()) {
 	began := time.Now()
 	return func() {
 		slice.use(time.Since(began))
-		if slice.isUsedUp() {
-			slice.renew(pause, realTime)
+		if slice.isUsedUp(0) {
+			slice.renew(pause, processContention.reduction().apply)
 		}
 		began = time.Now()
 	}
@@ -88,8 +88,8 @@ func newCostCheckpoint(s scheduler) (checkpoint func(cost time.Duration)) {
 	var slice timeSlice
 	return func(cost time.Duration) {
 		slice.use(cost)
-		if slice.isUsedUp() {
-			slice.renew(s.pause, s.processTime)
+		if slice.isUsedUp(0) {
+			slice.renew(s.pause, s.reducedBy(processContention.reduction()))
 		}
 	}
 }

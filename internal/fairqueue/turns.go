@@ -47,6 +47,7 @@ func NewTurns(c TurnsConfig) *Turns {
 	c.MaxCost = cmp.Or(c.MaxCost, math.MaxInt64)
 	slots := NewSemaphore(max(2, runtime.GOMAXPROCS(0)), c.Work)
 	slots.admitsAll = c.AdmitsAll
+	slots.contender.contention = &processContention
 	return &Turns{slots: slots, config: c, scheduler: newScheduler()}
 }
 
@@ -100,9 +101,9 @@ func (t *Turns) continueSlice(from *handover, s scheduler) timeSlice {
 	slice, minCost := from.slice, minTimeSlice/time.Duration(t.config.PerSlice)
 	slice.used += min(max(time.Since(from.at), minCost), t.config.MaxCost)
 	switch {
-	case !slice.isUsedUp():
+	case !slice.isUsedUp(from.reduction):
 	case from.hasBacklog:
-		slice.renew(s.pause, s.processTime)
+		slice.renew(s.pause, s.reducedBy(from.reduction))
 	default:
 		s.yield()
 		slice = timeSlice{}

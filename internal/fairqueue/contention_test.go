@@ -1,0 +1,124 @@
+package fairqueue_test
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+)
+
+// addBacklogs gives further queues a long backlog, until ctx is done. It must run in a synctest bubble.
+func addBacklogs(ctx context.Context, c *fairqueue.Contention, queues int) {
+	for range queues {
+		slots := fairqueue.NewTimeSlicedSlot(func() {})
+		slots.SetContention(c)
+		for range 100 {
+			go func() { _, _ = slots.Acquire(ctx, "flood") }() // the first one keeps the slot
+		}
+	}
+	synctest.Wait()
+}
+
+// Time is simulated. The second pass through the run queue is a rest, which exceeds its limit by 16 ms.
+func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
+	t.Parallel()
+	const perSlice = 16
+	for name, c := range map[string]struct {
+		otherQueues, waiting int
+		least, most          int64
+	}{
+		"one queue":    {otherQueues: 0, waiting: 500, least: 84, most: 84},
+		"one flood":    {otherQueues: 2, waiting: 500, least: 84, most: 84},
+		"five queues":  {otherQueues: 4, waiting: 500, least: 24, most: 32},
+		"many floods":  {otherQueues: 9, waiting: 500, least: 1, most: 1},
+		"short bursts": {otherQueues: 9, waiting: 15, least: 0, most: 0}, // all have started after the first pass
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var contention fairqueue.Contention
+			addBacklogs(t.Context(), &contention, c.otherQueues)
+			passed := make(chan struct{})
+			defer close(passed)
+			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice})
+			turns.SetContention(&contention)
+			var started atomic.Int64
+			for range c.waiting {
+				go func() {
+					if turns.Take(context.Background(), "shop", func() { <-passed }) == nil {
+						started.Add(1)
+					}
+				}()
+			}
+			for _, pass := range []time.Duration{time.Second, 17 * time.Millisecond} {
+				time.Sleep(pass)
+				started.Store(0)
+				select {
+				case passed <- struct{}{}:
+				default:
+				}
+				synctest.Wait()
+			}
+			if got := started.Load(); got < c.least || got > c.most {
+				t.Errorf("%s: %d computations have started after the rest, want %d to %d", name, got, c.least, c.most)
+			}
+		})
+	}
+}
+
+// Time is simulated. Each request takes a tenth of a time slice, and each pause 20 ms.
+func TestSemaphore_ManyBacklogsPauseMoreOften(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ otherQueues, requests, least, most int }{
+		"one flood":   {otherQueues: 2, requests: 216, least: 3, most: 5},
+		"many floods": {otherQueues: 9, requests: 216, least: 195, most: 200},
+		"short burst": {otherQueues: 9, requests: 16, least: 0, most: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var contention fairqueue.Contention
+			addBacklogs(t.Context(), &contention, c.otherQueues)
+			pauses := 0
+			slots := fairqueue.NewTimeSlicedSlot(func() {
+				pauses++
+				time.Sleep(20 * time.Millisecond)
+			})
+			slots.SetContention(&contention)
+			var requests sync.WaitGroup
+			for range c.requests {
+				requests.Go(func() {
+					release, err := slots.Acquire(t.Context(), "shop")
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					defer release()
+					time.Sleep(100 * time.Microsecond)
+				})
+			}
+			requests.Wait()
+			if pauses < c.least || pauses > c.most {
+				t.Errorf("%s: got %d pauses, want %d to %d", name, pauses, c.least, c.most)
+			}
+			if got := contention.Queues(); got != int64(c.otherQueues) {
+				t.Errorf("%s: %d queues count after the backlog has been served, want %d", name, got, c.otherQueues)
+			}
+		})
+	}
+}
+
+func TestContention_EndsWithCanceledRequests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var contention fairqueue.Contention
+		ctx, cancel := context.WithCancel(t.Context())
+		addBacklogs(ctx, &contention, 4)
+		during := contention.Queues()
+		cancel()
+		synctest.Wait()
+		if after := contention.Queues(); during != 4 || after != 0 {
+			t.Errorf("got %d queues with a backlog and then %d, want 4 and 0", during, after)
+		}
+	})
+}
