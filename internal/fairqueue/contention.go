@@ -31,6 +31,14 @@ func (c *contention) reduction() reduction {
 	return reduction(min(max(excess/(saturatedQueues-uncontendedQueues), 0), 1))
 }
 
+// reductionOf returns the current reduction of a backlog with that many waiting requests.
+func (c *contention) reductionOf(waiting int) reduction {
+	if waiting < longBacklog {
+		return 0
+	}
+	return c.reduction()
+}
+
 // reduction is the part of its time slice that a backlog gives up, from 0 to 1.
 type reduction float64
 
@@ -57,12 +65,4 @@ func (c *contender) update(waiting int) {
 	} else {
 		c.contention.queues.Add(-1)
 	}
-}
-
-// reductionOf returns the reduction of a flow with that many waiting requests.
-func (c *contender) reductionOf(waiting int) reduction {
-	if c.contention == nil || waiting < longBacklog {
-		return 0
-	}
-	return c.contention.reduction()
 }

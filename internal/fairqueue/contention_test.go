@@ -35,7 +35,7 @@ func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
 		"one flood":    {otherQueues: 2, waiting: 500, least: 84, most: 84},
 		"five queues":  {otherQueues: 4, waiting: 500, least: 24, most: 32},
 		"many floods":  {otherQueues: 9, waiting: 500, least: 1, most: 1},
-		"short bursts": {otherQueues: 9, waiting: 15, least: 0, most: 0}, // all have started after the first pass
+		"short bursts": {otherQueues: 9, waiting: 15}, // all have started after the first pass
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var contention fairqueue.Contention
@@ -43,11 +43,12 @@ func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
 			passed := make(chan struct{})
 			defer close(passed)
 			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice})
+			turns.SetScheduler(fairqueue.SchedulerWithCPUs(1, func() { <-passed }))
 			turns.SetContention(&contention)
 			var started atomic.Int64
 			for range c.waiting {
 				go func() {
-					if turns.Take(context.Background(), "shop", func() { <-passed }) == nil {
+					if turns.Take(context.Background(), "shop", nil) == nil {
 						started.Add(1)
 					}
 				}()

@@ -6,6 +6,7 @@ import "time"
 func NewTimeSlicedSlot(pause func()) *Semaphore {
 	s := NewSemaphore(1, "pipelines")
 	s.pause = pause
+	s.SetContention(new(contention))
 	return s
 }
 
@@ -13,18 +14,23 @@ func NewTimeSlicedSlot(pause func()) *Semaphore {
 func NewTurnsWithOneSlot(c TurnsConfig) *Turns {
 	t := NewTurns(c)
 	t.slots.free = 1
+	t.slots.SetContention(new(contention))
 	return t
 }
 
 // ContinueSlice plays a goroutine that has waited for a processor since it got its slot.
 func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool, yield func()) {
-	t.continueSlice(&handover{at: time.Now().Add(-waited), hasBacklog: hasBacklog}, simulatedScheduler(yield))
+	from := handover{at: time.Now().Add(-waited)}
+	if hasBacklog {
+		from.backlog = 1
+	}
+	t.continueSlice(&from, simulatedScheduler(yield))
 }
 
 // ContinueUsedSlice is like Turns.ContinueSlice, for a slot whose backlog has used up its time slice.
 func (s *Semaphore) ContinueUsedSlice(waited time.Duration) {
 	granted := slot{semaphore: s}
-	granted.continueTimeSlice(&handover{at: time.Now().Add(-waited), slice: timeSlice{minTimeSlice}, hasBacklog: true})
+	granted.continueTimeSlice(&handover{at: time.Now().Add(-waited), slice: timeSlice{minTimeSlice}, backlog: 1})
 }
 
 // Scheduler is scheduler.
@@ -34,7 +40,7 @@ type Scheduler = scheduler
 func SchedulerWithCPUs(cpus float64, yield func()) Scheduler {
 	began := time.Now()
 	clock := func() (time.Duration, bool) { return time.Duration(cpus * float64(time.Since(began))), true }
-	return scheduler{yield: yield, pause: yield, processTime: newCPUMeter(clock).scale}
+	return scheduler{yield: yield, pause: yield, contention: new(contention), processTime: newCPUMeter(clock).scale}
 }
 
 // SetScheduler replaces the scheduler of the calls without a yield function.
@@ -52,5 +58,8 @@ func (c *Contention) Queues() int64 { return c.queues.Load() }
 // SetContention replaces that of the process. It must precede all other calls.
 func (s *Semaphore) SetContention(c *Contention) { s.contender.contention = c }
 
-// SetContention is Semaphore.SetContention.
-func (t *Turns) SetContention(c *Contention) { t.slots.SetContention(c) }
+// SetContention is Semaphore.SetContention, for the calls without a yield function.
+func (t *Turns) SetContention(c *Contention) {
+	t.slots.SetContention(c)
+	t.scheduler.contention = c
+}

@@ -9,6 +9,7 @@ import (
 // scheduler is what paced work needs of Go's scheduler and the kernel's.
 type scheduler struct {
 	yield, pause func()
+	contention   *contention
 	// processTime converts a delay to the part of it in which this process has had a CPU. Only that part is made up for.
 	// Under a CPU limit or beside other programs, a flood's own work takes several times its estimated cost in real time.
 	// If that counted as a delay by others, the flood would extend its own time slices.
@@ -16,12 +17,16 @@ type scheduler struct {
 }
 
 func newScheduler() scheduler {
-	return scheduler{yield: runtime.Gosched, pause: Pause, processTime: newCPUMeter(processCPUTime).scale}
+	return scheduler{
+		yield: runtime.Gosched, pause: Pause, contention: &processContention,
+		processTime: newCPUMeter(processCPUTime).scale,
+	}
 }
 
-// simulatedScheduler calls yield in place of both runtime.Gosched and Pause. Its process always has a CPU.
+// simulatedScheduler calls yield in place of both runtime.Gosched and Pause. Its process always has a CPU, and no
+// contention.
 func simulatedScheduler(yield func()) scheduler {
-	return scheduler{yield: yield, pause: yield, processTime: realTime}
+	return scheduler{yield: yield, pause: yield, contention: new(contention), processTime: realTime}
 }
 
 // reducedBy returns processTime for a backlog that makes up for less of a delay.

@@ -38,11 +38,10 @@ type slotRequest struct {
 
 // handover describes how a waiting request got its slot.
 type handover struct {
-	at         time.Time
-	flow       string    // that has released the slot
-	slice      timeSlice // of the slot
-	hasBacklog bool      // more requests of the new holder's flow are waiting
-	reduction  reduction // of that backlog
+	at      time.Time
+	flow    string    // that has released the slot
+	slice   timeSlice // of the slot
+	backlog int       // the further waiting requests of the new holder's flow
 
 	withoutSlot bool // the request may start but has nothing to release; only for Turns
 }
@@ -131,11 +130,12 @@ func (s *slot) continueTimeSlice(from *handover) {
 	if from.flow == s.flow {
 		s.slice = from.slice
 	}
+	r := s.semaphore.contender.contention.reductionOf(from.backlog)
 	if waited := time.Since(from.at); waited > idlePause { // for a processor
-		s.slice.extend(from.reduction.apply(waited))
+		s.slice.extend(r.apply(waited))
 	}
-	if s.slice.isUsedUp(from.reduction) && from.hasBacklog {
-		s.slice.renew(s.semaphore.pause, from.reduction.apply)
+	if s.slice.isUsedUp(r) && from.backlog > 0 {
+		s.slice.renew(s.semaphore.pause, r.apply)
 	}
 	s.began = time.Now()
 }
@@ -215,19 +215,17 @@ func (s *Semaphore) release(flow string, slice timeSlice) {
 		s.waiting.Serve(next)
 		s.takeSlotLocked(next.Value.flow)
 		backlog := int(s.waiting.groupCost(next.Value.flow) / slotCost)
-		next.Value.from = handover{
-			at: time.Now(), flow: flow, slice: slice, hasBacklog: backlog > 0, reduction: s.contender.reductionOf(backlog),
-		}
+		next.Value.from = handover{at: time.Now(), flow: flow, slice: slice, backlog: backlog}
 		close(next.Value.granted)
 	}
 	s.contender.update(s.waiting.Len())
 }
 
-// startWithoutSlot ends the wait of the next n requests, or of all if there are fewer. Contention reduces n.
-func (s *Semaphore) startWithoutSlot(n int) {
+// startWithoutSlot ends the wait of the next n requests, or of all if there are fewer. c reduces n.
+func (s *Semaphore) startWithoutSlot(n int, c *contention) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n = int(float64(n) * float64(1-s.contender.reductionOf(s.waiting.Len())))
+	n = int(float64(n) * float64(1-c.reductionOf(s.waiting.Len())))
 	for range min(n, s.waiting.Len()) {
 		next := s.waiting.Next()
 		s.waiting.Serve(next)

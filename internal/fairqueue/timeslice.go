@@ -89,7 +89,7 @@ func newCostCheckpoint(s scheduler) (checkpoint func(cost time.Duration)) {
 	return func(cost time.Duration) {
 		slice.use(cost)
 		if slice.isUsedUp(0) {
-			slice.renew(s.pause, s.reducedBy(processContention.reduction()))
+			slice.renew(s.pause, s.reducedBy(s.contention.reduction()))
 		}
 	}
 }

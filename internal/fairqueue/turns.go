@@ -77,7 +77,7 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 	}
 	slice := t.continueSlice(from, s)
 	if overdue := t.turnsDueIn(time.Since(heldSince)); overdue > 0 {
-		t.slots.startWithoutSlot(overdue)
+		t.slots.startWithoutSlot(overdue, s.contention)
 	}
 	t.slots.release(path[0], slice)
 	return nil
@@ -100,10 +100,11 @@ func (t *Turns) continueSlice(from *handover, s scheduler) timeSlice {
 	}
 	slice, minCost := from.slice, minTimeSlice/time.Duration(t.config.PerSlice)
 	slice.used += min(max(time.Since(from.at), minCost), t.config.MaxCost)
+	r := s.contention.reductionOf(from.backlog)
 	switch {
-	case !slice.isUsedUp(from.reduction):
-	case from.hasBacklog:
-		slice.renew(s.pause, s.reducedBy(from.reduction))
+	case !slice.isUsedUp(r):
+	case from.backlog > 0:
+		slice.renew(s.pause, s.reducedBy(r))
 	default:
 		s.yield()
 		slice = timeSlice{}
