@@ -9,6 +9,9 @@ import (
 	"testing"
 )
 
+// schedulerState is the only exception. It describes Go's scheduler, which the nodes of a process do share (ADR 196).
+const schedulerState = "internal/fairqueue/contention.go processContention"
+
 // Many nodes run in one process, so they would all share import side effects and package-level state.
 func TestPackages_HaveNoGlobalState(t *testing.T) {
 	t.Parallel()
@@ -27,6 +30,9 @@ func TestPackages_HaveNoGlobalState(t *testing.T) {
 		}
 		for _, s := range files {
 			for _, name := range uninitializedVariables(s) {
+				if s.name+" "+name == schedulerState {
+					continue
+				}
 				t.Errorf("%s: the package's variable %s has no value: where is it set?", s.name, name)
 			}
 			for _, decl := range s.code.Decls {
