@@ -62,10 +62,12 @@ func TestPipeline_GetsLoadingOnlyIfReplayIsSafe(t *testing.T) {
 	} {
 		t.Run(pipeline, func(t *testing.T) {
 			t.Parallel()
-			h, w := openPipe(t, redis.DefaultConfig())
-			w.play("+OK", "SET earlier pipeline")
-			h.failCall(test.call, test.err)
-			w.repeat(1, strings.ReplaceAll(pipeline, "; ", "\r\n")+"\r\n", test.replies...)
+			synctest.Test(t, func(t *testing.T) { // in real time, a slow reply makes the node read the pipeline ahead
+				h, w := openPipe(t, redis.DefaultConfig())
+				w.play("+OK", "SET earlier pipeline")
+				h.failCall(test.call, test.err)
+				w.repeat(1, strings.ReplaceAll(pipeline, "; ", "\r\n")+"\r\n", test.replies...)
+			})
 		})
 	}
 }
@@ -105,11 +107,13 @@ func TestPipeline_ContinuesAroundLongPart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h, w := openPipe(t, redis.DefaultConfig())
-			h.failCall(test.call, fairqueue.ErrOverloaded("writes"))
-			for i, part := range test.parts {
-				w.repeat(1, part, test.replies[i]...)
-			}
+			synctest.Test(t, func(t *testing.T) { // in real time, a slow reply makes the node read the next part ahead
+				h, w := openPipe(t, redis.DefaultConfig())
+				h.failCall(test.call, fairqueue.ErrOverloaded("writes"))
+				for i, part := range test.parts {
+					w.repeat(1, part, test.replies[i]...)
+				}
+			})
 		})
 	}
 }
@@ -160,12 +164,14 @@ func TestWatch_OnlyImmediateRetryReplacesShedOne(t *testing.T) {
 
 func TestPipeline_DoesNotContinueInWrongDatabase(t *testing.T) {
 	t.Parallel()
-	h, w := openPipe(t, redis.DefaultConfig())
-	w.play("+OK", "SET kept v")
-	h.failCall(1, fairqueue.ErrOverloaded("writes"))
-	w.repeat(1, "MULTI\r\nSELECT 1\r\nSET k v\r\nEXEC\r\nFLUSHDB\r\n",
-		"+OK", "+QUEUED", "+QUEUED", "-REJECTED …", "-REJECTED …")
-	w.play(":1", "EXISTS kept")
+	synctest.Test(t, func(t *testing.T) { // in real time, a slow reply makes the node read the last command ahead
+		h, w := openPipe(t, redis.DefaultConfig())
+		w.play("+OK", "SET kept v")
+		h.failCall(1, fairqueue.ErrOverloaded("writes"))
+		w.repeat(1, "MULTI\r\nSELECT 1\r\nSET k v\r\nEXEC\r\nFLUSHDB\r\n",
+			"+OK", "+QUEUED", "+QUEUED", "-REJECTED …", "-REJECTED …")
+		w.play(":1", "EXISTS kept")
+	})
 }
 
 func TestPipeline_DoesNotContinueInWrongDatabaseInLaterPart(t *testing.T) {
