@@ -169,7 +169,7 @@ func TestBlockingPop_TimeoutWakesNoOtherClient(t *testing.T) {
 		synctest.Wait()
 		before := h.execs.Load()
 		first.expect("null array")
-		synctest.Wait()
+		time.Sleep(time.Second) // simulated; a woken client first probes its socket
 		if attempts := h.execs.Load() - before; attempts != 1 {
 			t.Errorf("the timeout has caused %d attempts, want only that of its own client", attempts)
 		}
