@@ -120,7 +120,8 @@ func (h *history) injectEvent() {
 		func() { s.crash(); time.Sleep(h.upTo(time.Second)); s.start() },
 		func() { h.transferLeadership(other) },
 		func() { h.forceElection(other) },
-		func() { h.heal(); h.replace(s) },
+		func() { h.heal(); h.removeAndAdd(s, func() {}) },
+		func() { h.heal(); h.removeAndAdd(s, s.wipe) },
 	}
 	events[h.IntN(len(events))]()
 }
@@ -148,11 +149,11 @@ func (h *history) forceElection(to *server) {
 	}
 }
 
-// replace removes a server, and adds it again without its log.
-func (h *history) replace(s *server) {
+// removeAndAdd removes a server, calls whileStopped, and adds the server again.
+func (h *history) removeAndAdd(s *server, whileStopped func()) {
 	h.change(func() bool { return !h.isMember(s) }, func(lead *incarnation) { lead.RemoveServer(s.id(), 0, time.Second) })
 	s.crash()
-	s.wipe()
+	whileStopped()
 	s.start()
 	h.change(func() bool { return h.isMember(s) },
 		func(lead *incarnation) { lead.AddVoter(s.id(), s.addr, 0, time.Second) })

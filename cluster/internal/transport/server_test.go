@@ -90,11 +90,14 @@ func (s *server) crash() {
 	}
 }
 
-// wipe deletes the log of a crashed server.
+// wipe empties the disk of a crashed server. Like a node with an empty data directory, it gets a new id. With the old
+// id it could elect a member that has missed its removal (findings/raft-old-majority.sh).
 func (s *server) wipe() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.addr += "+"
 	s.log = raft.NewInmemStore()
+	s.votes = raft.NewInmemStore()
 }
 
 // has reports whether a server has written an entry.
