@@ -137,14 +137,6 @@ func (l *log) applyEach(w workload, numbers []int) {
 // the heap.
 func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 	const count, policies = 20_000, 16
-	elements := func(command string, perKey int, args func(n int) []string) workload {
-		return func(n int) *fsmpb.Command {
-			return ofShop(operation(command, append([]string{fmt.Sprint("key:", n/perKey)}, args(n)...)...), n)
-		}
-	}
-	one := func(n int) []string { return []string{noise(n, 33)} }
-	pair := func(n int) []string { return []string{fmt.Sprint(n), noise(n, 33)} }
-	entry := func(n int) []string { return []string{"*", "field", noise(n, 33)} }
 	cases := map[string]workload{
 		"sessions of users":  sessionsOfUsers(10),
 		"anonymous sessions": func(n int) *fsmpb.Command { return ofShop(overwrite(n, "cart", ""), n) },
@@ -167,11 +159,11 @@ func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 		"long strings":  plainKeys(1025),
 	}
 	for _, perKey := range []int{1, 5, count} {
-		cases[fmt.Sprint("hashes of ", perKey)] = elements("hset", perKey, pair)
-		cases[fmt.Sprint("sorted sets of ", perKey)] = elements("zadd", perKey, pair)
-		cases[fmt.Sprint("sets of ", perKey)] = elements("sadd", perKey, one)
-		cases[fmt.Sprint("lists of ", perKey)] = elements("rpush", perKey, one)
-		cases[fmt.Sprint("streams of ", perKey)] = elements("xadd", perKey, entry)
+		cases[fmt.Sprint("hashes of ", perKey)] = elementsOf("hset", perKey, fieldAndValue)
+		cases[fmt.Sprint("sorted sets of ", perKey)] = elementsOf("zadd", perKey, fieldAndValue)
+		cases[fmt.Sprint("sets of ", perKey)] = elementsOf("sadd", perKey, oneElement)
+		cases[fmt.Sprint("lists of ", perKey)] = elementsOf("rpush", perKey, oneElement)
+		cases[fmt.Sprint("streams of ", perKey)] = elementsOf("xadd", perKey, streamEntry)
 	}
 	for name, w := range cases {
 		a := newShop(t, fsm.Options{})
