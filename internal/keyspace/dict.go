@@ -18,10 +18,7 @@ const maxSmall = 512
 // dict is a persistent map from names to V. A small dict is searched linearly. A large one is sorted by the hashes of
 // the names, which serve as scan cursors. The length alone decides which of the two applies, so that a dict restored
 // from its entries equals the original.
-type dict[V any] struct {
-	entries   *tree[dictEntry[V]]
-	nameBytes int
-}
+type dict[V any] struct{ entries *tree[dictEntry[V]] }
 
 type dictEntry[V any] struct {
 	value V // first, because a trailing field of size zero is padded
@@ -63,11 +60,13 @@ func (d dict[V]) find(name string) (index int, found bool) {
 	if d.len() > maxSmall {
 		return d.search(want)
 	}
-	for e := range d.entries.allFrom(0) {
-		if e.hash == want.hash && e.name == name {
-			return index, true
+	for leaf := range d.entries.leaves() {
+		for i := range leaf.count {
+			if leaf.items.FirstNumber(i) == want.hash && leaf.item(i).name == name {
+				return index + i, true
+			}
 		}
-		index++
+		index += leaf.count
 	}
 	return index, false
 }
@@ -89,7 +88,6 @@ func (d dict[V]) get(name string) (value V, found bool) {
 // insert adds a new name at the index from find. In a small dict any index is valid.
 func (d dict[V]) insert(i int, name string, value V) dict[V] {
 	d.entries = d.entries.insert(i, dictEntry[V]{value: value, hash: hashName(name), name: name})
-	d.nameBytes += AllocSize(name)
 	if d.len() == maxSmall+1 {
 		d.entries = d.sortedByHash()
 	}
@@ -100,7 +98,7 @@ func (d dict[V]) insert(i int, name string, value V) dict[V] {
 func (d dict[V]) appendUnique(entries []dictEntry[V]) (dict[V], error) {
 	want := d.len() + len(entries)
 	if d.len() > 0 {
-		d, _ = d.putAll(Unmetered{}, entries, func(V) {})
+		d, _ = d.putAll(Unmetered{}, entries)
 		if d.len() != want {
 			return d, errDuplicate
 		}
@@ -108,7 +106,6 @@ func (d dict[V]) appendUnique(entries []dictEntry[V]) (dict[V], error) {
 	}
 	for i := range entries {
 		entries[i].hash = hashName(entries[i].name)
-		d.nameBytes += AllocSize(entries[i].name)
 	}
 	if want <= maxSmall {
 		d.entries = newTree(entries)
@@ -154,8 +151,8 @@ func (d dict[V]) growthCost() Work {
 }
 
 // putAll sets the values of names; of equal names the last one counts. It takes ownership of the entries, and sets
-// their hashes. It calls replaced with each value that it overwrites or skips.
-func (d dict[V]) putAll(m Meter, entries []dictEntry[V], replaced func(V)) (dict[V], error) {
+// their hashes.
+func (d dict[V]) putAll(m Meter, entries []dictEntry[V]) (dict[V], error) {
 	for ; len(entries) > 0 && (d.len() <= maxSmall || len(entries) == 1); entries = entries[1:] {
 		e := entries[0]
 		if err := m.Charge(d.putCost(e.name)); err != nil {
@@ -163,7 +160,6 @@ func (d dict[V]) putAll(m Meter, entries []dictEntry[V], replaced func(V)) (dict
 		}
 		i, found := d.find(e.name)
 		if found {
-			replaced(d.entries.at(i).value)
 			d = d.replace(i, e.value)
 			continue
 		}
@@ -175,11 +171,11 @@ func (d dict[V]) putAll(m Meter, entries []dictEntry[V], replaced func(V)) (dict
 	if len(entries) == 0 {
 		return d, nil
 	}
-	return d.merge(m, entries, replaced)
+	return d.merge(m, entries)
 }
 
 // merge is putAll for a large dict.
-func (d dict[V]) merge(m Meter, entries []dictEntry[V], replaced func(V)) (dict[V], error) {
+func (d dict[V]) merge(m Meter, entries []dictEntry[V]) (dict[V], error) {
 	work := sortCost(len(entries), 0) + editCost(d.len(), len(entries))
 	for _, e := range entries {
 		work += d.findCost(e.name) + insertCost
@@ -197,18 +193,13 @@ func (d dict[V]) merge(m Meter, entries []dictEntry[V], replaced func(V)) (dict[
 	for position, i := range order {
 		e := &entries[i]
 		if position+1 < len(order) && e.compare(entries[order[position+1]]) == 0 {
-			replaced(e.value)
 			continue
 		}
 		index, found := d.search(*e)
 		span := indexSpan{index, index}
 		if found {
-			old := d.entries.at(index)
-			replaced(old.value)
-			e.name = old.name
+			e.name = d.entries.at(index).name
 			span.end++
-		} else {
-			d.nameBytes += AllocSize(e.name)
 		}
 		edits = append(edits, edit[dictEntry[V]]{span, entries[i : i+1]})
 	}
@@ -246,26 +237,15 @@ func (d dict[V]) removeAll(m Meter, names []string) (dict[V], []dictEntry[V], er
 	removed := make([]dictEntry[V], len(indexes))
 	for i, index := range indexes {
 		removed[i] = d.entries.at(index)
-		d.nameBytes -= AllocSize(removed[i].name)
 	}
 	d.entries = d.entries.removeAll(indexes)
 	return d, removed, nil
 }
 
 // filter returns the entries that keep accepts, in the same order. It visits all entries, and charges for them.
-func (d dict[V]) filter(m Meter, keep func(*dictEntry[V]) bool) (dict[V], error) {
-	nameBytes := d.nameBytes
-	entries, err := d.entries.filter(m, func(e *dictEntry[V]) bool {
-		if keep(e) {
-			return true
-		}
-		nameBytes -= AllocSize(e.name)
-		return false
-	})
-	if err != nil {
-		return d, err
-	}
-	return dict[V]{entries: entries, nameBytes: nameBytes}, nil
+func (d dict[V]) filter(m Meter, keep func(dictEntry[V]) bool) (dict[V], error) {
+	entries, err := d.entries.filter(m, keep)
+	return dict[V]{entries}, err
 }
 
 // readAll returns all entries, and charges for them.

@@ -4,7 +4,6 @@ import (
 	"iter"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 func hashCommands() []Command {
@@ -34,18 +33,13 @@ func hashCommands() []Command {
 }
 
 // Hash is an immutable map from fields to values. The zero Hash is empty.
-type Hash struct {
-	fields     dict[string]
-	valueBytes int
-}
+type Hash struct{ fields dict[string] }
 
 // Type implements [Value].
 func (Hash) Type() Type { return TypeHash }
 
 // Size implements [Value].
-func (h Hash) Size() int {
-	return treeOverhead + h.Len()*hashFieldOverhead + h.fields.nameBytes + h.valueBytes
-}
+func (h Hash) Size() int { return h.fields.entries.size() }
 
 // Elements implements [Value].
 func (h Hash) Elements() iter.Seq[string] { return flattenPairs(h.All()) }
@@ -85,39 +79,29 @@ func (h Hash) With(field, value string) Hash {
 	return h
 }
 
-// newFields copies alternating fields and values, and returns the size of the values.
-func newFields(pairs []string) (fields []dictEntry[string], valueBytes int) {
-	fields = make([]dictEntry[string], 0, len(pairs)/2)
+// newFields copies alternating fields and values.
+func newFields(pairs []string) []dictEntry[string] {
+	fields := make([]dictEntry[string], 0, len(pairs)/2)
 	for pair := range slices.Chunk(pairs, 2) {
-		fields = append(fields, dictEntry[string]{name: strings.Clone(pair[0]), value: strings.Clone(pair[1])})
-		valueBytes += AllocSize(pair[1])
+		fields = append(fields, dictEntry[string]{name: ownElement(pair[0]), value: ownElement(pair[1])})
 	}
-	return fields, valueBytes
+	return fields
 }
 
 // put sets alternating fields and values.
-func (h Hash) put(m Meter, pairs ...string) (_ Hash, err error) {
-	fields, valueBytes := newFields(pairs)
-	h.valueBytes += valueBytes
-	h.fields, err = h.fields.putAll(m, fields, func(old string) { h.valueBytes -= AllocSize(old) })
-	return h, err
+func (h Hash) put(m Meter, pairs ...string) (Hash, error) {
+	fields, err := h.fields.putAll(m, newFields(pairs))
+	return Hash{fields}, err
 }
 
 func (h Hash) removeAll(m Meter, fields []string) (Hash, error) {
-	rest, removed, err := h.fields.removeAll(m, fields)
-	h.fields = rest
-	for _, e := range removed {
-		h.valueBytes -= AllocSize(e.value)
-	}
-	return h, err
+	rest, _, err := h.fields.removeAll(m, fields)
+	return Hash{rest}, err
 }
 
-func appendToHash(v Value, elements []string) (_ Value, err error) {
-	h := castValueOrEmpty[Hash](v)
-	fields, valueBytes := newFields(elements)
-	h.valueBytes += valueBytes
-	h.fields, err = h.fields.appendUnique(fields)
-	return h, err
+func appendToHash(v Value, elements []string) (Value, error) {
+	fields, err := castValueOrEmpty[Hash](v).fields.appendUnique(newFields(elements))
+	return Hash{fields}, err
 }
 
 // storeField sets one field of a key's hash.

@@ -3,7 +3,6 @@ package keyspace
 import (
 	"iter"
 	"slices"
-	"strings"
 )
 
 func listCommands() []Command {
@@ -28,13 +27,7 @@ type list struct{ items *tree[string] }
 func (list) Type() Type                   { return TypeList }
 func (l list) Len() int                   { return l.items.len() }
 func (l list) Elements() iter.Seq[string] { return l.items.allFrom(0) }
-
-func (l list) Size() int {
-	if l.items == nil {
-		return listOverhead
-	}
-	return listOverhead + l.Len()*listElementOverhead + l.items.bytes
-}
+func (l list) Size() int                  { return l.items.size() }
 
 // insert takes ownership of the elements.
 func (l list) insert(i int, elements ...string) list { return list{l.items.insert(i, elements...)} }
@@ -44,7 +37,7 @@ func appendToList(v Value, elements []string) (Value, error) {
 }
 
 func (l list) push(end headOrTail, elements ...string) list {
-	copies := cloneAll(elements)
+	copies := ownElements(elements)
 	if end == tail {
 		return l.insert(l.Len(), copies...)
 	}
@@ -150,7 +143,7 @@ func lset(s keyWithValue[list], args []string) (Reply, error) {
 	if err := s.value.chargeEdits(s.tx, 1); err != nil {
 		return Reply{}, err
 	}
-	s.storeValue(list{s.value.items.replace(i, strings.Clone(args[1]))}, "lset")
+	s.storeValue(list{s.value.items.replace(i, ownElement(args[1]))}, "lset")
 	return OK(), nil
 }
 
@@ -170,7 +163,7 @@ func linsert(tx Tx, args []string) (Reply, error) {
 	if err := s.value.chargeEdits(tx, 1); err != nil {
 		return Reply{}, err
 	}
-	s.storeValue(s.value.insert(pivot[0]+offset, strings.Clone(args[3])), "linsert")
+	s.storeValue(s.value.insert(pivot[0]+offset, ownElement(args[3])), "linsert")
 	return Int(s.value.Len() + 1), nil
 }
 

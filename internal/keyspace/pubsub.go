@@ -74,8 +74,8 @@ func (s subscriberCounts) names(tx Tx) ([]string, error) {
 		}
 		for _, e := range entries {
 			names = append(names, e.name)
+			bytes += len(e.name)
 		}
-		bytes += counts.fields.nameBytes
 	}
 	if err := tx.Charge(sortCost(len(names), bytes)); err != nil {
 		return nil, err

@@ -108,10 +108,7 @@ func (z sortedSet) relocate(r *relocator, s indexSpan) Value {
 func (s stream) relocate(r *relocator, span indexSpan) Value {
 	s.entries.older = s.entries.older.mapSpan(span, r.clone)
 	if span.start == 0 {
-		s.entries.newest = slices.Clone(s.entries.newest)
-		for i, entry := range s.entries.newest {
-			s.entries.newest[i] = r.clone(entry)
-		}
+		s.entries.newest = s.entries.newest.mapSpan(indexSpan{0, s.entries.newest.len()}, r.clone)
 	}
 	return s
 }

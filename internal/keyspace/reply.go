@@ -1,5 +1,7 @@
 package keyspace
 
+import "github.com/hydrastore/hydrastore/internal/packed"
+
 // Kind is the RESP3 type of a reply. RESP2 clients get the form named in the comment.
 type Kind uint8
 
@@ -64,8 +66,9 @@ func ErrorReply(err error) Reply { return Reply{Kind: KindError, Str: err.Error(
 // Int returns an integer.
 func Int[N int | int64](n N) Reply { return Reply{Kind: KindInt, Int: int64(n)} }
 
-// Bulk returns a bulk string.
-func Bulk(s string) Reply { return Reply{Kind: KindBulk, Str: s} }
+// Bulk returns a bulk string. It copies a short one, because a reply that waits for a slow client may keep no more in
+// memory than its [Reply.Size].
+func Bulk(s string) Reply { return Reply{Kind: KindBulk, Str: packed.Detach(s)} }
 
 // Array returns an array.
 func Array(elems ...Reply) Reply { return Reply{Kind: KindArray, Elems: elems} }

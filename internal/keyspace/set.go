@@ -25,7 +25,7 @@ type set struct{ members dict[struct{}] }
 
 func (set) Type() Type  { return TypeSet }
 func (s set) Len() int  { return s.members.len() }
-func (s set) Size() int { return treeOverhead + s.Len()*setMemberOverhead + s.members.nameBytes }
+func (s set) Size() int { return s.members.entries.size() }
 
 func (s set) Elements() iter.Seq[string] {
 	return func(yield func(string) bool) {
@@ -59,7 +59,7 @@ func (s set) addAll(m Meter, members []string) (set, error) {
 			return s, err
 		}
 	}
-	extended, err := s.members.putAll(m, newMembers(members), func(struct{}) {})
+	extended, err := s.members.putAll(m, newMembers(members))
 	return set{extended}, err
 }
 
@@ -119,12 +119,12 @@ func (s set) removeAll(m Meter, members []string) (set, error) {
 
 // appendToSet appends members in the given order. Unlike addAll, it does not sort integers.
 func appendToSet(v Value, elements []string) (Value, error) {
-	members, err := castValueOrEmpty[set](v).members.appendUnique(newMembers(cloneAll(elements)))
+	members, err := castValueOrEmpty[set](v).members.appendUnique(newMembers(ownElements(elements)))
 	return set{members}, err
 }
 
 func sadd(s keyWithValue[set], members []string) (Reply, error) {
-	v, err := s.value.addAll(s.tx, cloneAll(members))
+	v, err := s.value.addAll(s.tx, ownElements(members))
 	if err != nil {
 		return Reply{}, err
 	}
@@ -162,7 +162,7 @@ func smove(source keyWithValue[set], args []string) (Reply, error) {
 	if found := rest.Len() < source.value.Len(); err != nil || !found || source.key == target.key {
 		return boolAsIntReply(found), err
 	}
-	extended, err := target.value.addAll(source.tx, cloneAll(args[1:]))
+	extended, err := target.value.addAll(source.tx, ownElements(args[1:]))
 	if err != nil {
 		return Reply{}, err
 	}

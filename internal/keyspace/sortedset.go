@@ -66,9 +66,7 @@ func (z sortedSet) Len() int                 { return z.ranks.len() }
 func (z sortedSet) nameReplyAt(i int) Reply  { return z.ranks.at(i).nameReply() }
 func (z sortedSet) valueReplyAt(i int) Reply { return z.ranks.at(i).scoreReply() }
 
-func (z sortedSet) Size() int {
-	return 2*treeOverhead + z.Len()*scoredMemberOverhead + z.scores.nameBytes
-}
+func (z sortedSet) Size() int { return sortedSetOverhead + z.scores.entries.size() + z.ranks.size() }
 
 func (z sortedSet) Elements() iter.Seq[string] {
 	return func(yield func(string) bool) {
@@ -142,7 +140,7 @@ func (z sortedSet) putAll(m Meter, members, old []scoredMember) (_ sortedSet, er
 	if z.Len() == 0 {
 		return newSortedSet(m, members)
 	}
-	if z.scores, err = z.scores.putAll(m, scoreEntries(members), func(float64) {}); err != nil {
+	if z.scores, err = z.scores.putAll(m, scoreEntries(members)); err != nil {
 		return z, err
 	}
 	if z, err = z.removeRanks(m, old); err != nil {
@@ -207,7 +205,7 @@ func appendToSortedSet(v Value, elements []string) (Value, error) {
 		if err != nil {
 			return nil, err
 		}
-		members = append(members, newScoredMember(strings.Clone(pair[0]), score))
+		members = append(members, newScoredMember(ownElement(pair[0]), score))
 	}
 	z, err := castValueOrEmpty[sortedSet](v).putAll(Unmetered{}, members, nil)
 	if err == nil && z.scores.len() != z.Len() {

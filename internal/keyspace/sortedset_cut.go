@@ -54,7 +54,7 @@ func (z sortedSet) filterScores(m Meter, s indexSpan) (dict[float64], error) {
 	}
 	first, last := z.ranks.at(s.start), z.ranks.at(s.end-1)
 	splitsFirst, splitsLast := z.tiesAt(s.start) > 0, z.tiesAt(s.end) > 0
-	return z.scores.filter(m, func(e *dictEntry[float64]) bool {
+	return z.scores.filter(m, func(e dictEntry[float64]) bool {
 		switch {
 		case splitsFirst && e.value == first.score && e.name < first.name:
 			return true

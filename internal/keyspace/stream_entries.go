@@ -1,73 +1,63 @@
 package keyspace
 
-import (
-	"slices"
-	"sort"
-)
-
-// streamEntries is a persistent sequence of StreamEntryElement, by ascending ID. The newest entries wait in a slice
-// until they fill a leaf, so that most appends copy no path of the tree. The zero value is empty.
+// streamEntries is a persistent sequence of StreamEntryElement, by ascending ID. The newest entries wait in a tree of
+// their own until they fill a leaf, so that most appends copy no path. The zero value is empty.
 //
-// The length of that slice differs between replicas, so no result and no cost may depend on it.
+// The number of those entries differs between replicas, so no result and no cost may depend on it.
 type streamEntries struct {
 	older  *tree[string]
-	newest []string // fewer than maxWidth
+	newest *tree[string] // fewer than maxWidth
 }
 
-func (e streamEntries) len() int { return e.older.len() + len(e.newest) }
+func (e streamEntries) len() int { return e.older.len() + e.newest.len() }
 
-// bytes returns the sum of the entries' AllocSize.
-func (e streamEntries) bytes() (n int) {
-	if e.older != nil {
-		n = e.older.bytes
-	}
-	for _, entry := range e.newest {
-		n += AllocSize(entry)
-	}
-	return n
-}
+// bytes returns the memory of the entries, without the nodes of the trees.
+func (e streamEntries) bytes() int { return e.older.itemBytes() + e.newest.itemBytes() }
 
 func (e streamEntries) idAt(i int) StreamID {
 	if i < e.older.len() {
 		return decodeStreamID(e.older.at(i))
 	}
-	return decodeStreamID(e.newest[i-e.older.len()])
+	return decodeStreamID(e.newest.at(i - e.older.len()))
 }
 
 // search is [tree.search] by ID.
 func (e streamEntries) search(f func(StreamID) bool) int {
-	if i := sort.Search(len(e.newest), func(i int) bool { return f(decodeStreamID(e.newest[i])) }); i > 0 {
+	byID := func(entry string) bool { return f(decodeStreamID(entry)) }
+	if i := e.newest.search(byID); i > 0 {
 		return e.older.len() + i
 	}
-	return e.older.search(func(entry string) bool { return f(decodeStreamID(entry)) })
+	return e.older.search(byID)
 }
 
 // slice returns the entries of an index range in a new slice.
 func (e streamEntries) slice(s indexSpan) []string {
 	n := e.older.len()
-	return append(e.older.appendSpan(make([]string, 0, s.len()), s), e.newest[max(s.start-n, 0):max(s.end-n, 0)]...)
+	return e.newest.appendSpan(e.older.slice(s), indexSpan{s.start - n, s.end - n})
 }
 
 func (e streamEntries) walk(yield func(string) bool) {
 	if e.older.walk(0, yield) {
-		slices.Values(e.newest)(yield)
+		e.newest.walk(0, yield)
 	}
 }
 
 // append takes ownership of the entries.
 func (e streamEntries) append(entries ...string) streamEntries {
-	e.newest = slices.Concat(e.newest, entries)
-	if len(e.newest) < maxWidth {
-		return e
+	if e.newest.len()+len(entries) >= maxWidth {
+		return streamEntries{older: e.asTreeWith(entries)}
 	}
-	return streamEntries{older: e.asTree()}
+	e.newest = e.newest.insert(e.newest.len(), entries...)
+	return e
 }
 
-func (e streamEntries) asTree() *tree[string] {
-	if len(e.newest) == 0 {
+// asTreeWith returns one tree of all entries, followed by more.
+func (e streamEntries) asTreeWith(more []string) *tree[string] {
+	added := append(e.newest.slice(indexSpan{0, e.newest.len()}), more...)
+	if len(added) == 0 {
 		return e.older
 	}
-	return e.older.insert(e.older.len(), e.newest...)
+	return e.older.insert(e.older.len(), added...)
 }
 
 // removeOldest takes O(log n), however many entries it removes.
@@ -75,10 +65,10 @@ func (e streamEntries) removeOldest(n int) streamEntries {
 	if n < e.older.len() {
 		return streamEntries{e.older.removeSpan(indexSpan{0, n}), e.newest}
 	}
-	return streamEntries{}.append(e.newest[n-e.older.len():]...)
+	return streamEntries{newest: e.newest.removeSpan(indexSpan{0, n - e.older.len()})}
 }
 
 // removeAll removes the entries at ascending, distinct indexes.
 func (e streamEntries) removeAll(indexes []int) streamEntries {
-	return streamEntries{older: e.asTree().removeAll(indexes)}
+	return streamEntries{older: e.asTreeWith(nil).removeAll(indexes)}
 }

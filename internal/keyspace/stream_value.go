@@ -87,7 +87,7 @@ type stream struct {
 func (stream) Type() Type { return TypeStream }
 
 func (s stream) Size() int {
-	return streamOverhead + s.entries.len()*listElementOverhead + s.entries.bytes()
+	return streamOverhead + treeOverhead + s.entries.len()*itemOverhead + s.entries.bytes()
 }
 
 func (s stream) Elements() iter.Seq[string] {
@@ -117,7 +117,7 @@ func appendToStream(v Value, elements []string) (_ Value, err error) {
 		}
 		previous = id
 	}
-	s.entries = s.entries.append(cloneAll(elements)...)
+	s.entries = s.entries.append(ownElements(elements)...)
 	return s, nil
 }
 

@@ -2,13 +2,14 @@ package keyspace
 
 import (
 	"iter"
-	"slices"
 	"sort"
+
+	"github.com/hydrastore/hydrastore/internal/packed"
 )
 
 // A node has at most maxWidth items or children. It is merged with a sibling when it has fewer than minWidth.
 const (
-	maxWidth = 32
+	maxWidth = packed.MaxRecords
 	minWidth = 12
 )
 
@@ -17,18 +18,14 @@ const (
 //
 // The shape depends on the history of updates and differs between replicas, so no result may depend on it.
 type tree[T any] struct {
-	items    []T        // of a leaf
-	children []*tree[T] // of an inner node
-	count    int        // items in the subtree
-	bytes    int        // the sum of their AllocSize if they are strings, so that a list knows its size after a cut
+	items    packed.List // of a leaf; see tree_leaf.go
+	children []*tree[T]  // of an inner node
+	count    int         // items in the subtree
+	bytes    int         // that they take, without the nodes; the shape does not affect it
 }
 
-func newNode[T any](items []T, children []*tree[T]) *tree[T] {
-	t := &tree[T]{items: items, children: children, count: len(items)}
-	elements, _ := any(items).([]string)
-	for _, element := range elements {
-		t.bytes += AllocSize(element)
-	}
+func newParent[T any](children []*tree[T]) *tree[T] {
+	t := &tree[T]{children: children}
 	for _, child := range children {
 		t.count += child.count
 		t.bytes += child.bytes
@@ -36,8 +33,12 @@ func newNode[T any](items []T, children []*tree[T]) *tree[T] {
 	return t
 }
 
-// newTree returns a tree of the items.
-func newTree[T any](items []T) *tree[T] { return newRoot(appendLeaves(nil, slices.Clone(items))) }
+// newTree returns a tree of the items. It takes ownership of their strings.
+func newTree[T any](items []T) *tree[T] {
+	w := leafWriter[T]{left: len(items)}
+	w.add(items)
+	return newRoot(w.leaves)
+}
 
 func (t *tree[T]) len() int {
 	if t == nil {
@@ -46,7 +47,17 @@ func (t *tree[T]) len() int {
 	return t.count
 }
 
-func (t *tree[T]) fanout() int { return len(t.items) + len(t.children) }
+func (t *tree[T]) itemBytes() int {
+	if t == nil {
+		return 0
+	}
+	return t.bytes
+}
+
+// size estimates the bytes of heap that the tree occupies. It depends on the items alone.
+func (t *tree[T]) size() int { return treeOverhead + t.len()*itemOverhead + t.itemBytes() }
+
+func (t *tree[T]) fanout() int { return t.items.Len() + len(t.children) }
 
 // locateChild returns the child that holds index i, and the index within that child.
 func (t *tree[T]) locateChild(i int) (child, offset int) {
@@ -62,7 +73,15 @@ func (t *tree[T]) at(i int) T {
 		child, offset := t.locateChild(i)
 		t, i = t.children[child], offset
 	}
-	return t.items[i]
+	return t.item(i)
+}
+
+// first is at(0), but faster.
+func (t *tree[T]) first() T {
+	for len(t.children) > 0 {
+		t = t.children[0]
+	}
+	return t.item(0)
 }
 
 // search returns the index of the first item that satisfies f, or the length. As for [sort.Search], f must be false for
@@ -72,9 +91,9 @@ func (t *tree[T]) search(f func(T) bool) int {
 		return 0
 	}
 	if len(t.children) == 0 {
-		return sort.Search(len(t.items), func(i int) bool { return f(t.items[i]) })
+		return sort.Search(t.count, func(i int) bool { return f(t.item(i)) })
 	}
-	child := sort.Search(len(t.children)-1, func(i int) bool { return f(t.children[i+1].at(0)) })
+	child := sort.Search(len(t.children)-1, func(i int) bool { return f(t.children[i+1].first()) })
 	index := t.children[child].search(f)
 	for _, before := range t.children[:child] {
 		index += before.count
@@ -91,13 +110,21 @@ func (t *tree[T]) walk(skip int, yield func(T) bool) bool {
 	if skip >= t.len() {
 		return true
 	}
+	if len(t.children) == 0 {
+		return t.walkItems(skip, yield)
+	}
 	for _, child := range t.children {
 		if !child.walk(skip, yield) {
 			return false
 		}
 		skip = max(0, skip-child.count)
 	}
-	for _, item := range t.items[skip:] {
+	return true
+}
+
+// walkItems is walk for a leaf.
+func (t *tree[T]) walkItems(skip int, yield func(T) bool) bool {
+	for _, item := range t.itemsIn(indexSpan{skip, t.count}) {
 		if !yield(item) {
 			return false
 		}
@@ -123,7 +150,10 @@ func (t *tree[T]) appendSpan(items []T, s indexSpan) []T {
 		return items
 	}
 	if len(t.children) == 0 {
-		return append(items, t.items[start:end]...)
+		for _, item := range t.itemsIn(indexSpan{start, end}) {
+			items = append(items, item)
+		}
+		return items
 	}
 	for i := 0; end > 0; i++ {
 		child := t.children[i]
@@ -133,16 +163,19 @@ func (t *tree[T]) appendSpan(items []T, s indexSpan) []T {
 	return items
 }
 
-// leaves iterates over the items of each leaf, which the caller must not modify.
-func (t *tree[T]) leaves() iter.Seq[[]T] {
-	return func(yield func([]T) bool) { t.walkLeaves(yield) }
+// leaves iterates over the leaves in order.
+func (t *tree[T]) leaves() iter.Seq[*tree[T]] {
+	return func(yield func(*tree[T]) bool) { t.walkLeaves(yield) }
 }
 
-func (t *tree[T]) walkLeaves(yield func([]T) bool) bool {
+func (t *tree[T]) walkLeaves(yield func(*tree[T]) bool) bool {
+	if t == nil {
+		return true
+	}
 	for _, child := range t.children {
 		if !child.walkLeaves(yield) {
 			return false
 		}
 	}
-	return len(t.items) == 0 || yield(t.items)
+	return len(t.children) > 0 || yield(t)
 }

@@ -1,6 +1,10 @@
 package keyspace
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/internal/packed"
+)
 
 // edit replaces an index range of a tree by items. Either may be empty.
 type edit[T any] struct {
@@ -43,7 +47,7 @@ func (t *tree[T]) edit(edits ...edit[T]) *tree[T] {
 // may be too narrow. An edit may begin before t or end after it; its items go to the node in which it begins.
 func (t *tree[T]) appendEdited(nodes []*tree[T], offset int, edits []edit[T]) []*tree[T] {
 	if len(t.children) == 0 {
-		return appendLeaves(nodes, t.editedItems(offset, edits))
+		return append(nodes, t.editedLeaves(offset, edits)...)
 	}
 	children := make([]*tree[T], 0, len(t.children)+1)
 	for i, child := range t.children {
@@ -67,75 +71,89 @@ func (t *tree[T]) appendEdited(nodes []*tree[T], offset int, edits []edit[T]) []
 	return appendParents(nodes, mergeNarrow(children))
 }
 
-func (t *tree[T]) editedItems(offset int, edits []edit[T]) []T {
-	size := len(t.items)
+// editedLeaves is appendEdited for a leaf.
+func (t *tree[T]) editedLeaves(offset int, edits []edit[T]) []*tree[T] {
+	w := leafWriter[T]{left: t.count}
 	for _, e := range edits {
-		size -= min(e.end-offset, len(t.items)) - max(e.start-offset, 0)
+		w.left -= min(e.end-offset, t.count) - max(e.start-offset, 0)
 		if e.start >= offset {
-			size += len(e.items)
+			w.left += len(e.items)
 		}
 	}
-	items, next := make([]T, 0, size), 0
+	next := 0
 	for _, e := range edits {
 		if e.start >= offset {
-			items = append(items, t.items[next:e.start-offset]...)
-			items = append(items, e.items...)
+			w.copyFrom(t, indexSpan{next, e.start - offset})
+			w.add(e.items)
 		}
-		next = min(e.end-offset, len(t.items))
+		next = min(e.end-offset, t.count)
 	}
-	return append(items, t.items[next:]...)
+	w.copyFrom(t, indexSpan{next, t.count})
+	return w.leaves
 }
 
-// filter returns a new tree of the items that keep accepts. It takes O(n), and charges filterCost for each item as it
-// goes, so that m can pause or end it.
-func (t *tree[T]) filter(m Meter, keep func(*T) bool) (*tree[T], error) {
+// filter returns a tree of the items that keep accepts. It takes O(n), and charges filterCost for each item as it goes,
+// so that m can pause or end it.
+func (t *tree[T]) filter(m Meter, keep func(T) bool) (*tree[T], error) {
 	var leaves []*tree[T]
-	kept := make([]T, 0, maxWidth)
-	for items := range t.leaves() {
-		if err := m.Charge(Work(len(items)) * filterCost); err != nil {
+	var kept packed.Builder
+	for leaf := range t.leaves() {
+		if err := m.Charge(Work(leaf.count) * filterCost); err != nil {
 			return nil, err
 		}
-		for i := range items {
-			if !keep(&items[i]) {
-				continue
-			}
-			kept = append(kept, items[i])
-			if len(kept) == maxWidth {
-				leaves = append(leaves, newNode(kept, nil))
-				kept = make([]T, 0, maxWidth)
+		next := 0 // the first item that is neither copied nor dropped
+		for i, item := range leaf.itemsIn(indexSpan{0, leaf.count}) {
+			if !keep(item) {
+				kept.CopyRecords(&leaf.items, next, i)
+				next = i + 1
 			}
 		}
+		if next == 0 {
+			leaves = append(leaves, leaf)
+			continue
+		}
+		kept.CopyRecords(&leaf.items, next, leaf.count)
+		if kept.Len() > 0 {
+			leaves = append(leaves, newLeaf[T](kept.List()))
+		}
 	}
-	return newRoot(appendLeaves(leaves, slices.Clone(kept))), nil
+	return newRoot(leaves), nil
 }
 
-// appendLeaves appends as few leaves as can hold the items. It takes ownership of the slice.
-func appendLeaves[T any](nodes []*tree[T], items []T) []*tree[T] {
-	for i := range partCount(items) {
-		nodes = append(nodes, newNode(part(items, i), nil))
-	}
-	return nodes
-}
-
-// appendParents is appendLeaves for inner nodes.
+// appendParents appends as few inner nodes as can hold the children. It takes ownership of the slice. The nodes share no
+// memory, so that none keeps another alive. They have little spare capacity, which no quota would count.
 func appendParents[T any](nodes, children []*tree[T]) []*tree[T] {
-	for i := range partCount(children) {
-		nodes = append(nodes, newNode(nil, part(children, i)))
+	fitsOneNode := 0 < len(children) && len(children) <= maxWidth
+	if spare := cap(children) - len(children); fitsOneNode && spare <= 1+len(children)/8 {
+		return append(nodes, newParent(children))
+	}
+	for len(children) > 0 {
+		n := firstPartLen(len(children))
+		nodes = append(nodes, newParent(slices.Clone(children[:n])))
+		children = children[n:]
 	}
 	return nodes
 }
 
-func partCount[E any](entries []E) int { return (len(entries) + maxWidth - 1) / maxWidth }
+// firstPartLen returns the width of the first node, if n > 0 entries are spread evenly over as few nodes as possible.
+func firstPartLen(n int) int {
+	parts := (n + maxWidth - 1) / maxWidth
+	return (n + parts - 1) / parts
+}
 
-// part returns the i-th of partCount equal parts. Parts share no memory, so that none keeps another alive. They
-// have little spare capacity, which no quota would count.
-func part[E any](entries []E, i int) []E {
-	parts := partCount(entries)
-	if spare := cap(entries) - len(entries); parts == 1 && spare <= 1+len(entries)/8 {
-		return entries
+// appendMerged appends as few nodes as can hold the entries of two neighbours.
+func appendMerged[T any](nodes []*tree[T], left, right *tree[T]) []*tree[T] {
+	if len(left.children) > 0 {
+		return appendParents(nodes, mergeNarrow(slices.Concat(left.children, right.children)))
 	}
-	size, longer := len(entries)/parts, len(entries)%parts
-	return slices.Clone(entries[i*size+min(i, longer) : (i+1)*size+min(i+1, longer)])
+	return append(nodes, mergedLeaves(left, right)...)
+}
+
+func mergedLeaves[T any](left, right *tree[T]) []*tree[T] {
+	w := leafWriter[T]{left: left.count + right.count}
+	w.copyFrom(left, indexSpan{0, left.count})
+	w.copyFrom(right, indexSpan{0, right.count})
+	return w.leaves
 }
 
 // mergeNarrow merges, in place, each of the siblings that is too narrow with a neighbour. Only a single node can remain
@@ -148,9 +166,7 @@ func mergeNarrow[T any](siblings []*tree[T]) []*tree[T] {
 			merged = append(merged, node)
 			continue
 		}
-		previous := merged[last]
-		merged = appendLeaves(merged[:last], slices.Concat(previous.items, node.items))
-		merged = appendParents(merged, mergeNarrow(slices.Concat(previous.children, node.children)))
+		merged = appendMerged(merged[:last], merged[last], node)
 		if n := len(merged); n > 1 && merged[n-1].fanout() < minWidth { // merging their children has narrowed the result
 			merged = append(merged[:n-2], mergeNarrow(merged[n-2:])...)
 		}

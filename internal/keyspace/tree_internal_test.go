@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -38,7 +39,7 @@ func TestTree_EditsMatchSlice(t *testing.T) {
 			start := min(done+length(), len(want))
 			e := edit[string]{indexSpan: indexSpan{start, min(start+random.IntN(3)*length(), len(want))}}
 			for range random.IntN(2) * length() {
-				e.items = append(e.items, strconv.Itoa(random.IntN(100)))
+				e.items = append(e.items, strings.Repeat(strconv.Itoa(random.IntN(100)), random.IntN(40)))
 			}
 			edits = append(edits, e)
 			next = append(append(next, want[done:start]...), e.items...)
@@ -46,7 +47,7 @@ func TestTree_EditsMatchSlice(t *testing.T) {
 		}
 		got, want = got.edit(edits...), append(next, want[done:]...)
 		if step%16 == 0 && got != nil {
-			got, _ = got.filter(Unmetered{}, func(s *string) bool { return *s < "8" })
+			got, _ = got.filter(Unmetered{}, func(s string) bool { return s < "8" })
 			want = slices.DeleteFunc(want, func(s string) bool { return s >= "8" })
 		}
 		if got.len() != len(want) || !slices.Equal(got.slice(indexSpan{0, got.len()}), want) {
@@ -56,8 +57,8 @@ func TestTree_EditsMatchSlice(t *testing.T) {
 			continue
 		}
 		checkShape(t, got, 1)
-		if got.bytes != len(want)*AllocSize("1") {
-			t.Fatalf("step %d: %d items have %d bytes", step, len(want), got.bytes)
+		if rebuilt := newTree(want); got.bytes != rebuilt.bytes {
+			t.Fatalf("step %d: the items have %d bytes, but %d in a new tree", step, got.bytes, rebuilt.bytes)
 		}
 	}
 }

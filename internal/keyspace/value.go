@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+
+	"github.com/hydrastore/hydrastore/internal/packed"
 )
 
 // Value is the immutable content of a key. A write derives a new Value that shares memory with the old one, so any
@@ -90,13 +92,21 @@ type String string
 // newString copies s, which may be part of a large buffer that the value must not keep alive.
 func newString(s string) String { return String(strings.Clone(s)) }
 
-// cloneAll copies strings, for the same reason as newString.
-func cloneAll(elements []string) []string {
-	copies := make([]string, len(elements))
-	for i, element := range elements {
-		copies[i] = strings.Clone(element)
+// ownElement is newString for an element of a collection. It leaves a short one to be copied into its leaf.
+func ownElement(s string) string {
+	if len(s) <= packed.MaxInlineBytes {
+		return s
 	}
-	return copies
+	return strings.Clone(s)
+}
+
+// ownElements returns the ownElement of each string in a new slice.
+func ownElements(elements []string) []string {
+	owned := make([]string, len(elements))
+	for i, element := range elements {
+		owned[i] = ownElement(element)
+	}
+	return owned
 }
 
 func appendToString(v Value, elements []string) (Value, error) {
@@ -117,16 +127,14 @@ func (s String) Elements() iter.Seq[string] {
 	return func(yield func(string) bool) { yield(string(s)) }
 }
 
-// Bytes of heap besides the strings, on 64-bit platforms. TestValue_SizeEstimatesHeap compares them with the runtime's
-// figures. Quotas are enforced in the state machine, so these numbers are part of the log format. Those of elements
-// cover the least favourable width of nodes.
+// Bytes of heap besides strings and items, on 64-bit platforms. TestValue_SizeEstimatesHeap compares them with the
+// runtime's figures. Quotas are enforced in the state machine, so these numbers are part of the log format, as is the
+// size of an item (newLeaf).
 const (
-	stringOverhead       = 16
-	treeOverhead         = 80
-	listOverhead         = 64
-	listElementOverhead  = 23
-	streamOverhead       = 80
-	setMemberOverhead    = 31
-	hashFieldOverhead    = 51
-	scoredMemberOverhead = 72
+	stringOverhead     = 16
+	treeOverhead       = 64 // the root
+	itemOverhead       = 7  // an item's share of the other nodes, at their least favourable width
+	longStringOverhead = 20 // of one that is not packed into its leaf
+	sortedSetOverhead  = 16
+	streamOverhead     = 64
 )

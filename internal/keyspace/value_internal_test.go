@@ -1,40 +1,50 @@
 package keyspace
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/packed"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// worstItemBytes measures the heap per item of trees whose nodes all have the same width, and returns the maximum.
-func worstItemBytes[T any]() (worst float64) {
-	for width := minWidth; width <= maxWidth; width++ {
-		parents := make([]*tree[T], 400)
-		before := testutil.LiveHeapBytes()
-		for i := range parents {
-			leaves := make([]*tree[T], width)
-			for j := range leaves {
-				leaves[j] = newNode(make([]T, width), nil)
-			}
-			parents[i] = newNode(nil, leaves)
+// checkItemSize compares the size of a tree whose nodes all have the same width with its heap.
+func checkItemSize[T any](t *testing.T, width int, item T) {
+	t.Helper()
+	parents := make([]*tree[T], 40)
+	items := slices.Repeat([]T{item}, width)
+	before := testutil.LiveHeapBytes()
+	for i := range parents {
+		leaves := make([]*tree[T], width)
+		for j := range leaves {
+			leaves[j] = newTree(items)
 		}
-		root := newRoot(parents)
-		heap := testutil.LiveHeapBytes() - before
-		worst = max(worst, float64(heap)/float64(root.len()))
+		parents[i] = newParent(leaves)
 	}
-	return worst
+	root := newRoot(parents)
+	taken := float64(testutil.LiveHeapBytes()-before) / float64(root.len())
+	counted := float64(root.size()) / float64(root.len())
+	if _, sharesNames := any(item).(scoredMember); !sharesNames {
+		for _, s := range newTree(items[:1]).items.LongStrings() {
+			counted -= float64(AllocSize(s)) // all items refer to the same one
+		}
+	}
+	if taken > counted {
+		t.Errorf("in nodes of %d, the item %#v takes %.1f bytes, but counts %.1f", width, item, taken, counted)
+	}
 }
 
 // A client can choose the width of the nodes by the elements that it removes. Not parallel: it measures the heap.
-func TestElementOverheads_CoverEveryNodeWidth(t *testing.T) {
-	for name, c := range map[string]struct{ charged, taken float64 }{
-		"list":       {listElementOverhead, worstItemBytes[string]()},
-		"set":        {setMemberOverhead, worstItemBytes[dictEntry[struct{}]]()},
-		"hash":       {hashFieldOverhead, worstItemBytes[dictEntry[string]]()},
-		"sorted set": {scoredMemberOverhead, worstItemBytes[dictEntry[float64]]() + worstItemBytes[scoredMember]()},
-	} {
-		if c.taken > c.charged {
-			t.Errorf("an element of a %s takes %.1f bytes, but counts %.0f", name, c.taken, c.charged)
+func TestTreeSize_CoversEveryNodeWidth(t *testing.T) {
+	for _, length := range []int{0, 3, 39, 48, 58, packed.MaxInlineBytes, packed.MaxInlineBytes + 1} {
+		text := strings.Repeat("x", length)
+		for width := minWidth; width <= maxWidth; width++ {
+			checkItemSize(t, width, text)
+			checkItemSize(t, width, dictEntry[struct{}]{name: text})
+			checkItemSize(t, width, dictEntry[string]{name: text, value: text})
+			checkItemSize(t, width, dictEntry[float64]{name: text})
+			checkItemSize(t, width, scoredMember{name: text})
 		}
 	}
 }

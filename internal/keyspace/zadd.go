@@ -3,7 +3,6 @@ package keyspace
 import (
 	"math"
 	"slices"
-	"strings"
 )
 
 type zaddOptions struct {
@@ -41,7 +40,7 @@ func (o *zaddOptions) parse(m Meter, args []string) ([]scoredMember, error) {
 		if err != nil {
 			return nil, err
 		}
-		members = append(members, scoredMember{strings.Clone(pair[1]), score})
+		members = append(members, scoredMember{ownElement(pair[1]), score})
 	}
 	return members, nil
 }
