@@ -7,6 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/packed"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -47,8 +48,8 @@ func (t *Table) clearPlainKeys(a *Application, db int) {
 // databaseChanged updates what is derived from the plain keys of a database.
 func (t *Table) databaseChanged(a *Application, db int) {
 	var next int64
-	if it := a.databases[db].NextToExpire(nil); it != nil {
-		next = min(it.ExpireAt, check.MaxClockMS) + 1
+	if at, ok := a.databases[db].EarliestExpiry(); ok {
+		next = min(at, check.MaxClockMS) + 1
 	}
 	if next != a.expiries[db] {
 		t.expiries.Delete(databaseExpiry{a.expiries[db], a, db})
@@ -93,7 +94,7 @@ func stringValue(it *kvstore.Item) string {
 // removePlainKey removes a key that has expired or is evicted.
 func (t *Table) removePlainKey(a *Application, db int, it *kvstore.Item, reason keyspace.NotifyClass) {
 	t.deletePlainKey(a, db, it.Hash)
-	t.notifyRemoval(a, namedKey{keyID: keyID{db: db}, name: it.Name}, reason)
+	t.notifyRemoval(a, namedKey{keyID: keyID{db: db}, name: packed.Detach(it.Name)}, reason)
 }
 
 // NextExpiryMS returns the earliest time at which a plain key has expired, or false if none has a TTL.

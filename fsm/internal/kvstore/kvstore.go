@@ -1,25 +1,31 @@
 // Package kvstore stores the plain keys of one database, ordered by hash and by expiry. Both orders depend on the
 // content alone, so all replicas scan, expire and evict alike.
+//
+// Neighbouring keys share one packed bucket, so that a key with a short name and a short string value is no object of
+// its own for the garbage collector.
 package kvstore
 
 import (
 	"bytes"
 	"iter"
+	"math"
 
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
-// Item is a key with its content. It is immutable once stored.
+// Item is a key with its content. In one that a Table has returned, short strings share the memory of a whole bucket;
+// see packed.Detach.
 type Item struct {
 	Hash [32]byte
 	Name string
 	keyspace.Entry
 }
 
-// itemOverhead is the size class of an Item, and its pointers in two half-full trees.
-const itemOverhead = 80 + 32
+// itemOverhead covers the hash and the expiry of an item, its share of a small bucket, and its entry in a half-full
+// index by expiry.
+const itemOverhead = 112
 
 // Size returns the accounted bytes; 0 for nil.
 func (it *Item) Size() int64 {
@@ -34,59 +40,96 @@ func (it *Item) Expired(now int64) bool { return it.ExpireAt != 0 && it.ExpireAt
 
 // Table is a set of items with distinct hashes. The zero Table is empty. Reads may run concurrently with each other.
 type Table struct {
-	byHash, byExpiry     *btree.BTreeG[*Item]
+	buckets              *btree.BTreeG[*bucket] // cover all hashes, unless there are none
+	expiries             *btree.BTreeG[expiry]
 	Len, Expiring        int   // all items, and those with an expiry
 	Bytes, ExpiringBytes int64 // the sums of their sizes
 }
 
-const degree = 16
-
-func hashLess(a, b *Item) bool { return bytes.Compare(a.Hash[:], b.Hash[:]) < 0 }
-
-func expiryLess(a, b *Item) bool {
-	return a.ExpireAt < b.ExpireAt || (a.ExpireAt == b.ExpireAt && hashLess(a, b))
-}
+const bucketDegree = 16
 
 // Get returns the item with a hash, even if it has expired, or nil.
 func (t *Table) Get(hash [32]byte) *Item {
 	if t.Len == 0 {
 		return nil
 	}
-	it, _ := t.byHash.Get(&Item{Hash: hash})
-	return it
+	return t.bucketOf(hash).get(hash)
+}
+
+func (t *Table) bucketOf(hash [32]byte) (found *bucket) {
+	t.buckets.AscendGreaterOrEqual(&bucket{last: hash}, func(b *bucket) bool {
+		found = b
+		return false
+	})
+	return found
 }
 
 // Put replaces the item with the same hash. An item without a value deletes it. Put returns the replaced item, or nil.
+// It takes ownership of the item's strings.
 func (t *Table) Put(it *Item) (old *Item) {
-	if t.byHash == nil {
-		t.byHash, t.byExpiry = btree.NewG(degree, hashLess), btree.NewG(degree, expiryLess)
+	if t.buckets == nil {
+		t.buckets, t.expiries = btree.NewG(bucketDegree, bucketLess), btree.NewG(expiryDegree, expiry.less)
+		t.buckets.ReplaceOrInsert(&bucket{last: [32]byte(bytes.Repeat([]byte{math.MaxUint8}, len(it.Hash)))})
 	}
-	if it.Value == nil {
-		old, _ = t.byHash.Delete(it)
-	} else {
-		old, _ = t.byHash.ReplaceOrInsert(it)
+	b := t.bucketOf(it.Hash)
+	old = b.get(it.Hash)
+	if old == nil && it.Value == nil {
+		return nil
+	}
+	t.store(b.with(it))
+	if old != nil {
+		t.Len--
+		t.Bytes -= old.Size()
+	}
+	if it.Value != nil {
+		t.Len++
 		t.Bytes += it.Size()
 	}
-	if old != nil && old.ExpireAt != 0 {
-		t.byExpiry.Delete(old)
-		t.ExpiringBytes -= old.Size()
-	}
-	if it.Value != nil && it.ExpireAt != 0 {
-		t.byExpiry.ReplaceOrInsert(it)
-		t.ExpiringBytes += it.Size()
-	}
-	t.Len = t.byHash.Len()
-	t.Expiring = t.byExpiry.Len()
-	t.Bytes -= old.Size()
+	t.reindex(old, it)
 	return old
+}
+
+// store replaces the bucket with the same range. It merges a small one with the next, and splits a large one.
+func (t *Table) store(b *bucket) {
+	if b.len() < minBucketLen {
+		if next := t.bucketAfter(b); next != nil {
+			t.buckets.Delete(b)
+			b = b.mergedWith(next)
+		}
+	}
+	if b.len() > maxBucketLen {
+		lower, upper := b.halves()
+		t.buckets.ReplaceOrInsert(lower)
+		b = upper
+	}
+	t.buckets.ReplaceOrInsert(b)
+}
+
+// bucketAfter returns the bucket of the next range, or nil.
+func (t *Table) bucketAfter(previous *bucket) (next *bucket) {
+	t.buckets.AscendGreaterOrEqual(previous, func(b *bucket) bool {
+		if b.last != previous.last {
+			next = b
+		}
+		return next == nil
+	})
+	return next
 }
 
 // AllFrom iterates in hash order over the items whose hash is not below start.
 func (t *Table) AllFrom(start [32]byte) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
-		if t.Len > 0 {
-			t.byHash.AscendGreaterOrEqual(&Item{Hash: start}, yield)
+		if t.buckets == nil {
+			return
 		}
+		t.buckets.AscendGreaterOrEqual(&bucket{last: start}, func(b *bucket) bool {
+			for i, _ := b.search(start); i < b.len(); i++ {
+				if !yield(b.itemAt(i)) {
+					return false
+				}
+			}
+			return true
+		})
 	}
 }
 
@@ -101,29 +144,11 @@ func (t *Table) FirstFrom(start [32]byte) *Item {
 // All iterates over all items in hash order.
 func (t *Table) All() iter.Seq[*Item] { return t.AllFrom([32]byte{}) }
 
-// NextToExpire returns the item that expires next after a stored one, or first of all if after is nil; nil if none.
-func (t *Table) NextToExpire(after *Item) (next *Item) {
-	if t.Expiring == 0 {
-		return nil
-	}
-	if after == nil {
-		next, _ = t.byExpiry.Min()
-		return next
-	}
-	t.byExpiry.AscendGreaterOrEqual(after, func(it *Item) bool {
-		if it != after {
-			next = it
-		}
-		return next == nil
-	})
-	return next
-}
-
 // Freeze returns All for the current content, in constant time. It must not run concurrently with Put; the result may.
 func (t *Table) Freeze() iter.Seq[*Item] {
-	frozen := Table{Len: t.Len}
+	var frozen Table
 	if t.Len > 0 {
-		frozen.byHash = t.byHash.Clone()
+		frozen.buckets = t.buckets.Clone()
 	}
 	return frozen.All()
 }
