@@ -20,7 +20,7 @@ const (
 	switchesApplication
 )
 
-func switchKindsOf(requests []request) (kinds switchKinds) {
+func switchKindsOf(requests ...request) (kinds switchKinds) {
 	for _, r := range requests {
 		switch {
 		case r.command == nil:
@@ -38,11 +38,17 @@ func switchKindsOf(requests []request) (kinds switchKinds) {
 func (p *pipeline) recordSwitches(err error, requests ...request) {
 	switch {
 	case err == nil:
-		p.previous.failedSwitches &^= switchKindsOf(requests)
-	case isTemporary(err) || errors.Is(err, resp.ErrBuffersFull):
-		p.current.failedSwitches |= switchKindsOf(requests)
+		p.previous.failedSwitches &^= switchKindsOf(requests...)
+	case isDueToLoad(err):
+		p.current.failedSwitches |= switchKindsOf(requests...)
 	}
 }
+
+// isDueToLoad reports whether a request has failed that Redis would have run.
+func isDueToLoad(err error) bool { return isTemporary(err) || errors.Is(err, resp.ErrBuffersFull) }
+
+// recordAbortedSwitches is recordSwitches for the commands of a transaction that load has aborted.
+func (p *pipeline) recordAbortedSwitches(kinds switchKinds) { p.current.failedSwitches |= kinds }
 
 func (p *pipeline) hasFailedSwitch() bool {
 	return p.current.failedSwitches != 0 || (p.previous.failedSwitches != 0 && p.mayBeSplit())

@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -172,6 +173,60 @@ func TestPipeline_DoesNotContinueInWrongDatabase(t *testing.T) {
 			"+OK", "+QUEUED", "+QUEUED", "-REJECTED …", "-REJECTED …")
 		w.play(":1", "EXISTS kept")
 	})
+}
+
+// Redis would have run each of these transactions, and so would have deleted the key of another database.
+func TestPipeline_DoesNotContinueInWrongDatabaseAfterExecAbort(t *testing.T) {
+	t.Parallel()
+	const aborted, rejected = "-EXECABORT …", "-REJECTED an earlier SELECT …"
+	for name, test := range map[string]struct {
+		shed, transaction string
+		replies           []string
+	}{
+		"late write": {"INCR n", "SELECT 1\r\n" + longSet, []string{"+OK", "+QUEUED", "+QUEUED", aborted, rejected}},
+		"shed WATCH": {"WATCH n", "SELECT 1\r\n", []string{"+OK", "+QUEUED", aborted, rejected}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				h, w := openPipe(t, redis.DefaultConfig())
+				w.play("+OK", "SET kept v")
+				h.failCall(1, fairqueue.ErrOverloaded("writes"))
+				w.play("-LOADING …", test.shed)
+				w.repeat(1, "MULTI\r\n"+test.transaction+"EXEC\r\nDEL kept\r\n", test.replies...)
+				w.play("+OK", "SELECT 0")
+				w.play(":1", "EXISTS kept")
+			})
+		})
+	}
+}
+
+func TestPipeline_DoesNotContinueInWrongDatabaseAfterFullBuffers(t *testing.T) {
+	t.Parallel()
+	for name, selects := range map[string][2]string{
+		"SELECT first": {"SELECT 1", "PING"}, "SELECT last": {"PING", "SELECT 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := start(t, smallBudget).open()
+			w.play("+OK", "MULTI")
+			w.play("+QUEUED", selects[0])
+			for queued := 0; w.line(fmt.Sprintf("SET k %010000d", 0)) == "+QUEUED"; queued++ {
+				if queued == 200 {
+					t.Fatal("the transaction exceeds the budget")
+				}
+			}
+			w.play("+QUEUED", selects[1])
+			w.repeat(1, "EXEC\r\nDEL k\r\n", "-EXECABORT …", "-REJECTED an earlier SELECT …")
+		})
+	}
+}
+
+func TestPipeline_ContinuesAfterSyntaxErrorInTransactionAsInRedis(t *testing.T) {
+	t.Parallel()
+	w := start(t).open()
+	w.play("+OK", "SET k v")
+	w.repeat(1, "MULTI\r\nSELECT 1\r\nGET\r\nEXEC\r\nDEL k\r\n", "+OK", "+QUEUED", "-ERR …", "-EXECABORT …", ":1")
 }
 
 func TestPipeline_DoesNotContinueInWrongDatabaseInLaterPart(t *testing.T) {

@@ -24,6 +24,9 @@ type multiState struct {
 	queued []request
 	held   int
 	failed bool // a command was rejected
+	shed   bool // one of them only because of load
+	// switches includes those of the commands that were rejected, or dropped after a rejection.
+	switches switchKinds
 }
 
 // watchedKeys holds the keys that the client has passed to WATCH, which the next EXEC checks.
@@ -48,6 +51,7 @@ func (c *conn) beginMulti(r request) {
 }
 
 func (c *conn) queueInMulti(r request) {
+	c.multi.switches |= switchKindsOf(r)
 	switch {
 	case c.multi.failed:
 		c.account.release(r.held)
@@ -67,11 +71,13 @@ func (c *conn) rejectCommand(r request, err error) {
 	switch {
 	case c.keyspace == nil:
 	case r.command != nil && r.command.name == "exec":
-		c.endTransaction()
+		c.abortTransaction(isDueToLoad(err))
 		err = keyspace.Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(err.Error(), "ERR "))
 	case c.multi != nil:
 		c.account.release(c.multi.held)
-		c.multi = &multiState{failed: true}
+		c.multi = &multiState{
+			failed: true, shed: c.multi.shed || isDueToLoad(err), switches: c.multi.switches | switchKindsOf(r),
+		}
 	case r.command != nil && r.command.name == "watch" && !strings.HasPrefix(err.Error(), "ERR "):
 		c.watches.failed = true
 	}
@@ -87,7 +93,7 @@ func (c *conn) handleExec(r request) {
 		return
 	}
 	if c.multi.failed || c.watches.failed {
-		c.endTransaction()
+		c.abortTransaction(c.multi.shed || c.watches.failed)
 		c.enqueueReadyReply(r, keyspace.Reply{},
 			keyspace.Error("EXECABORT Transaction discarded because of previous errors."))
 		return
@@ -128,6 +134,14 @@ func (c *conn) endTransaction() {
 	}
 	c.account.release(c.watches.held)
 	c.multi, c.watches = nil, watchedKeys{}
+}
+
+// abortTransaction is endTransaction for an EXEC that runs nothing. isShed means that Redis would have run it.
+func (c *conn) abortTransaction(isShed bool) {
+	if c.multi != nil && isShed {
+		c.pipeline.recordAbortedSwitches(c.multi.switches)
+	}
+	c.endTransaction()
 }
 
 func (c *conn) handleWatch(r request) (keyspace.Reply, error) {
