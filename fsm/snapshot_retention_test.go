@@ -118,6 +118,26 @@ func TestSnapshot_CountsLeavesOfScatteredEdits(t *testing.T) {
 	}
 }
 
+// It is not parallel, because it measures the heap.
+func TestSnapshot_CountsBucketsOfScatteredWrites(t *testing.T) {
+	const keys = 10_000
+	w := func(n int) *fsmpb.Command {
+		return ofShop(operation("set", fmt.Sprintf("%064d", n), noise(n, 64), "ex", "600"), n)
+	}
+	a := newShop(t, fsm.Options{})
+	a.fill(w, keys)
+	s := a.m.Snapshot()
+	defer s.Release()
+	heapBefore, countedBefore := testutil.LiveHeapBytes(), a.m.RetainedBytes()
+	for _, written := range []int{keys / 100, keys / 10, keys} {
+		a.fill(w, written)
+		heap, counted := testutil.LiveHeapBytes()-heapBefore, a.m.RetainedBytes()-countedBefore
+		if counted < heap || counted > 2*heap {
+			t.Errorf("after %d writes, the snapshot retains %d bytes, and %d are counted", written, heap, counted)
+		}
+	}
+}
+
 // Defragmentation pauses while a snapshot runs, which a slow reader can prolong.
 func TestSnapshot_IsCanceledWhenHeapGapsTakeTheFreeMemory(t *testing.T) {
 	t.Parallel()

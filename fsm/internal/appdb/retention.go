@@ -7,9 +7,11 @@ import (
 )
 
 const (
-	// keyPathBytes is about what the first write of a key during a snapshot copies of its database's tree, plus the key's
-	// entry in sharedDatabase.keys.
-	keyPathBytes = 512
+	// keyEntryBytes is about a key's entry in sharedDatabase.keys, and its share of the copied trees.
+	keyEntryBytes = 128
+	// keyPathBytes is about what the first write of a key during a snapshot copies at most: its bucket, and the paths in
+	// its database's trees.
+	keyPathBytes = 4 << 10
 	// elementPathBytes is about what a write copies of a large collection's trees.
 	elementPathBytes = 4 << 10
 )
@@ -29,8 +31,9 @@ type databaseID struct {
 // sharedDatabase is what a database may still have in common with the snapshot. However often its keys are replaced,
 // the snapshot retains no more than the database had when it began.
 type sharedDatabase struct {
-	bytes int64
-	keys  map[session.KeyHash]int64 // the bytes of each existing key that was written since
+	bytes       int64
+	bucketBytes int64                     // the part of bytes that a write of a neighbouring key can make the snapshot retain
+	keys        map[session.KeyHash]int64 // the bytes of each existing key that was written since
 }
 
 // RetainedBytes returns an estimate of all memory that snapshots have ever retained of plain keys. Only differences are
@@ -49,7 +52,8 @@ func (t *Table) sharedWithSnapshot(a *Application, db int) *sharedDatabase {
 	if r.databases[id] == nil {
 		table := &a.databases[db]
 		r.databases[id] = &sharedDatabase{
-			bytes: table.Bytes + int64(table.Len)*keyPathBytes, keys: map[session.KeyHash]int64{},
+			bytes: table.Bytes + int64(table.Len)*keyEntryBytes, bucketBytes: table.MaxBucketBytes(),
+			keys: map[session.KeyHash]int64{},
 		}
 	}
 	if shared := r.databases[id]; shared.bytes > 0 {
@@ -70,7 +74,9 @@ func (r *keyRetention) countWrite(d *sharedDatabase, old, it *kvstore.Item) {
 	shared, wasWritten := d.keys[it.Hash]
 	if !wasWritten {
 		shared = old.Size()
-		r.retain(d, keyPathBytes)
+		copied := min(keyPathBytes, d.bucketBytes)
+		d.bucketBytes -= copied
+		r.retain(d, keyEntryBytes+copied)
 	}
 	retained := shared
 	if old != nil && it.Value != nil && it.Value.Type() != keyspace.TypeString { // they may share their other elements

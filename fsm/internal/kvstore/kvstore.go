@@ -13,6 +13,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/packed"
 )
 
 // Item is a key with its content. In one that a Table has returned, short strings share the memory of a whole bucket;
@@ -47,6 +48,11 @@ type Table struct {
 }
 
 const bucketDegree = 16
+
+// MaxBucketBytes bounds the part of Bytes that is in buckets and trees. A write copies its neighbours' share of that.
+func (t *Table) MaxBucketBytes() int64 {
+	return min(t.Bytes, int64(t.Len)*(itemOverhead+2*packed.MaxInlineBytes))
+}
 
 // Get returns the item with a hash, even if it has expired, or nil.
 func (t *Table) Get(hash [32]byte) *Item {
