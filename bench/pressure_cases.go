@@ -67,6 +67,7 @@ func pressureCases() []pressureCase {
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
 		{name: "all-callers", connections: 9000, noControl: true, prepare: allCallers},
 		{name: "all-callers-large-heap", connections: 9000, noControl: true, prepare: allCallersWithLargeHeap},
+		{name: "all-callers-many-keys", connections: 9000, noControl: true, prepare: allCallersWithManyKeys},
 	}
 }
 
@@ -451,7 +452,27 @@ func allCallers(ctx context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller { return kinds[nth%len(kinds)](nth / len(kinds)) }, nil
 }
 
-// allCallersWithLargeHeap first stores millions of small elements, which each garbage collection must visit.
+// allCallersWithManyKeys first stores a million tiny collections. Each is two objects for the garbage collector.
+func allCallersWithManyKeys(ctx context.Context, p *target) (callerFactory, error) {
+	const keys, perPipeline = 1_000_000, 1000
+	conn, err := p.dialRedis(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	for first := 0; first < keys; first += perPipeline {
+		commands := make([]command, perPipeline)
+		for i := range commands {
+			commands[i].args = []any{"SADD", first + i, "member"}
+		}
+		if err := conn.send(ctx, commands, 0); err != nil {
+			return nil, err
+		}
+	}
+	return allCallers(ctx, p)
+}
+
+// allCallersWithLargeHeap first stores millions of small elements, which must not make garbage collections long.
 func allCallersWithLargeHeap(ctx context.Context, p *target) (callerFactory, error) {
 	const sets, members = 5, 1_000_000
 	for i := range sets {
