@@ -120,8 +120,8 @@ func (t *tree[T]) filter(m Meter, keep func(T) bool) (*tree[T], error) {
 	return newRoot(leaves), nil
 }
 
-// appendParents appends as few inner nodes as can hold the children. It takes ownership of the slice. The nodes share no
-// memory, so that none keeps another alive. They have little spare capacity, which no quota would count.
+// appendParents appends as few inner nodes as can hold the children. It takes ownership of the slice. The nodes share
+// no memory, so that none keeps another alive. They have little spare capacity, which no quota would count.
 func appendParents[T any](nodes, children []*tree[T]) []*tree[T] {
 	fitsOneNode := 0 < len(children) && len(children) <= maxWidth
 	if spare := cap(children) - len(children); fitsOneNode && spare <= 1+len(children)/8 {

@@ -91,7 +91,8 @@ func (r *Reader) Number() uint64 {
 
 func decodeNumber(s string) uint64 { return binary.LittleEndian.Uint64([]byte(s[:numberBytes])) }
 
-// Text reads a field that Builder.AddText has written. An inline string shares the memory of the whole List; see Detach.
+// Text reads a field that Builder.AddText has written. An inline string shares the memory of the whole List; see
+// Detach.
 func (r *Reader) Text() string {
 	length := int(r.list.encoded[r.next.data])
 	r.next.data++

@@ -32,7 +32,7 @@ type databaseID struct {
 // the snapshot retains no more than the database had when it began.
 type sharedDatabase struct {
 	bytes       int64
-	bucketBytes int64                     // the part of bytes that a write of a neighbouring key can make the snapshot retain
+	bucketBytes int64                     // the part of bytes that writes of neighbouring keys can copy
 	keys        map[session.KeyHash]int64 // the bytes of each existing key that was written since
 }
 
