@@ -40,6 +40,7 @@ linters:
           files:
             - "${config-path}/fsm/**"
             - "${config-path}/internal/keyspace/**"
+            - "${config-path}/internal/packed/**"
             - "!$test"
             - "!**/*test/*.go"
           deny:
