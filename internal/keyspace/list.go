@@ -66,17 +66,14 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 		n = clampCount(q.maxLen, n)
 	}
 	const elementsPerStep = 128
-	elements := make([]string, 0, elementsPerStep)
+	var matches []int
 	for done := 0; done < n; done += elementsPerStep {
 		part := indexSpan{done, min(done+elementsPerStep, n)}.relativeToHead(q.from, l.Len())
 		if err := tx.Charge(Work(part.len()) * (listSearchCost + compareCost(len(q.element)))); err != nil {
 			return nil, err
 		}
-		elements = l.items.appendSpan(elements[:0], part)
-		for step, element := range reverseIfTail(q.from, elements) {
-			if element != q.element {
-				continue
-			}
+		matches = appendMatches(matches[:0], l.items, part, q.element)
+		for _, offset := range reverseIfTail(q.from, matches) {
 			q.skip--
 			if q.skip >= 0 {
 				continue
@@ -84,13 +81,35 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 			if err := chargeElements(tx, 1, readCost); err != nil {
 				return nil, err
 			}
-			indexes = append(indexes, indexSpan{done + step, done + step + 1}.relativeToHead(q.from, l.Len()).start)
+			indexes = append(indexes, part.start+offset)
 			if int64(len(indexes)) == q.count {
 				return indexes, nil
 			}
 		}
 	}
 	return indexes, nil
+}
+
+// appendMatches appends the offsets from s.start at which an index range has the element. The range may extend beyond
+// the node. Reading the leaves directly is several times as fast as tree.appendSpan.
+func appendMatches(offsets []int, t *tree[string], s indexSpan, element string) []int {
+	for _, child := range t.children {
+		if s.start < child.count && s.end > 0 {
+			offsets = appendMatches(offsets, child, s, element)
+		}
+		s = indexSpan{s.start - child.count, s.end - child.count}
+	}
+	if len(t.children) > 0 {
+		return offsets
+	}
+	start, end := max(s.start, 0), min(s.end, t.count)
+	records := t.items.Record(start)
+	for i := start; i < end; i++ {
+		if records.Text() == element {
+			offsets = append(offsets, i-s.start)
+		}
+	}
+	return offsets
 }
 
 func listPush(end headOrTail, tx Tx, args []string) (Reply, error) {

@@ -297,3 +297,30 @@ func TestCollections_BulkWritesMatchSingleOnes(t *testing.T) {
 		}
 	}
 }
+
+// The matches lie in many leaves, and in several steps of the search.
+func TestLpos_FindsAllMatchesFromBothEnds(t *testing.T) {
+	t.Parallel()
+	for _, element := range []string{"short", strings.Repeat("long", 20)} {
+		s, random := newStore(), rand.New(rand.NewPCG(5, 6))
+		var want []int64
+		for i := range int64(2000) {
+			if random.IntN(7) == 0 {
+				s.must(t, "RPUSH k "+element)
+				want = append(want, i)
+			} else {
+				s.must(t, fmt.Sprint("RPUSH k ", element, random.IntN(10)))
+			}
+		}
+		for _, rank := range []string{"1", "-1"} {
+			var got []int64
+			for _, index := range s.must(t, "LPOS k "+element+" COUNT 0 RANK "+rank).Elems {
+				got = append(got, index.Int)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("RANK %s: got %v, want %v", rank, got, want)
+			}
+			slices.Reverse(want)
+		}
+	}
+}
