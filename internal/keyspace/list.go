@@ -91,7 +91,7 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 }
 
 // appendMatches appends the offsets from s.start at which an index range has the element. The range may extend beyond
-// the node. Reading the leaves directly is several times as fast as tree.appendSpan.
+// the node. Reading the leaves directly is faster than tree.appendSpan.
 func appendMatches(offsets []int, t *tree[string], s indexSpan, element string) []int {
 	for _, child := range t.children {
 		if s.start < child.count && s.end > 0 {

@@ -33,7 +33,7 @@ func TestXtrim_ApproximateRemovesWholeBlocks(t *testing.T) {
 	}
 }
 
-// The entries move from the slice of the newest into the tree, and are removed from both.
+// The entries move from the tree of the newest into that of the older ones, and are removed from both.
 func TestStream_MatchesSlice(t *testing.T) {
 	t.Parallel()
 	s, random := newStore(), rand.New(rand.NewPCG(7, 8))
