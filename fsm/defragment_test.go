@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -41,6 +42,9 @@ func TestDefragment_ReleasesSparseSpans(t *testing.T) {
 	sparse := usedSpanBytes() - empty
 	want := snapshotOf(t, a.m)
 	control := restored(t, want, fsm.Options{})
+	// A collection during a pass frees slots all over the heap, and the next copies scatter into them. That can leave
+	// gaps as large as the garbage of a cycle. A node's threshold allows for those, but here they exceed the state.
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	gapBytes = math.MaxInt64
 	for range 64 {
 		a.apply()
@@ -52,7 +56,7 @@ func TestDefragment_ReleasesSparseSpans(t *testing.T) {
 		t.Error("the defragmented state differs from the control")
 	}
 	dense, accounted := usedSpanBytes()-empty, a.m.MemoryBytes()
-	if sparse < 3*accounted || dense > 2*accounted {
+	if sparse < 3*accounted || dense > accounted*3/2 {
 		t.Errorf("the spans of a state of %d bytes went from %d to %d bytes", accounted, sparse, dense)
 	}
 }
