@@ -95,6 +95,8 @@ func (s *state) isKnownWithoutAccount(slot userSlot, name string) bool {
 func (s *state) checkUserChange(c *fsmpb.PutUser, slot userSlot, change *userChange) *session.Error {
 	isRename := change.name != ""
 	switch {
+	case slot == 0 && !s.users.hasRoomFor(1):
+		return errTooManyUsers()
 	case username.IsAppUser(c.Name) && !onlyTogglesDisabled(c), username.IsAppUser(change.name):
 		return errNameReservedForAppUsers()
 	case s.users.hasPin(slot) && changesPinnedSettings(c):

@@ -89,6 +89,8 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return s.errNameInUse(c.Name)
 	case c.Create && s.applications.Len() >= contract.MaxApplications:
 		return reject.ClusterLimit("applications")
+	case c.Create && !s.users.hasRoomFor(1):
+		return errTooManyUsers()
 	case !c.Create && old == nil:
 		return contract.ErrNoSuchApplication()
 	case c.Key != nil && old != nil && s.users.at(slot).isDisabled():

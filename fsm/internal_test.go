@@ -9,6 +9,12 @@ import (
 // SetFormatLevel lets the package's external tests lower the level, which no command can.
 func (m *Machine) SetFormatLevel(level uint32) { stateOf(m).level = level }
 
+// SetUserCount makes the state count n users, without storing them.
+func (m *Machine) SetUserCount(n int) {
+	users := &stateOf(m).users
+	users.withoutAccount += n - users.count()
+}
+
 // EvictionOrder lists the sessions that an application loses at its memory quota.
 func (m *Machine) EvictionOrder(application string) (ids []session.ID) {
 	s := stateOf(m)

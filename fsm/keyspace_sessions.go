@@ -133,7 +133,9 @@ func (p *policy) sessionKeyTimeouts(createdMS int64) appdb.PolicyTimeouts {
 	}
 }
 
-func (k sessionKeys) HasRoomFor(n int) bool { return k.s.sessions.n+n <= maxSessions }
+func (k sessionKeys) HasRoomFor(n int) bool {
+	return k.s.sessions.n+n <= maxSessions && k.s.users.hasRoomFor(n)
+}
 
 func (k sessionKeys) IsUserDisabled(name string) bool {
 	slot := k.s.users.find(name)

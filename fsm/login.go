@@ -104,6 +104,9 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	if s.sessions.n >= maxSessions {
 		return reject.ClusterLimit("sessions")
 	}
+	if l.user == 0 && !s.users.hasRoomFor(1) {
+		return errTooManyUsers()
+	}
 	if s.loginSetsForbiddenAttributes(c, &l) {
 		return contract.ErrAttributesForbidden()
 	}

@@ -61,6 +61,9 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 		}
 	}
 	if slot == 0 {
+		if !s.users.hasRoomFor(1) {
+			return errTooManyUsers()
+		}
 		slot = s.users.add(c.User)
 	}
 	s.replaceSecondFactors(slot, c.Factors)

@@ -8,9 +8,11 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/fsm/internal/seal"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -128,6 +130,12 @@ func (us *userTable) at(slot userSlot) *userRec { return us.recs.At(slot) }
 func (us *userTable) count() int { return us.accounts.Len() + us.withoutAccount }
 
 // setPassword stores a password hash; "" removes it.
+// hasRoomFor reports whether n more users can be stored. A restore rejects a snapshot with more, so every command that
+// adds a user must ask first.
+func (us *userTable) hasRoomFor(n int) bool { return us.count()+n <= contract.MaxUsers }
+
+func errTooManyUsers() *session.Error { return reject.ClusterLimit("users") }
+
 func (us *userTable) setPassword(u *userRec, hash string) {
 	us.arena.Replace(&u.password, []byte(hash))
 }

@@ -155,8 +155,8 @@ func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*App
 
 // checkUserCapacity checks that the state has room for more users, and for their applications and pins.
 func (s *state) checkUserCapacity(users ...decodedUser) *session.Error {
-	if s.users.count()+len(users) > maxSessions {
-		return reject.ClusterLimit("users")
+	if !s.users.hasRoomFor(len(users)) {
+		return errTooManyUsers()
 	}
 	applications := s.applications.Len()
 	for _, u := range users {

@@ -40,6 +40,7 @@ const (
 	MaxUsedChallenges   = 100_000                   // remembered at once, in the cluster
 	ChallengesPerUser   = 500                       // per ChallengeLifetime and node, once half of those are used
 	MaxSessions         = 1 << 25                   // per cluster; also the highest configurable session limit
+	MaxUsers            = MaxSessions               // per cluster, with or without an account
 	MaxSessionsPerOwner = 10_000                    // the highest limit on one user's or one address's sessions
 	MaxTimeout          = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
 	// MaxSessionKeyTTL is what a longer TTL of a session key is shortened to. It fits a time.Duration, and exceeds the

@@ -109,6 +109,7 @@ func limitsTable() string {
 			"Policy name; policies; policies of one user",
 			fmt.Sprintf("%s; %d; %d", size(session.MaxPolicyNameBytes), contract.MaxPolicies, contract.MaxPoliciesPerUser),
 		},
+		{"Users, with or without an account", thousands(contract.MaxUsers)},
 		{"Sites of one service", strconv.Itoa(contract.MaxSitesPerUser)},
 		{
 			"Highest session limit per user or address; in total",

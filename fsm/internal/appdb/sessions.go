@@ -30,7 +30,7 @@ type Sessions interface {
 	PolicyTimeouts(SessionRef) PolicyTimeouts
 	// NewSessionTimeouts is PolicyTimeouts for a session that an application creates at nowMS.
 	NewSessionTimeouts(app *Application, nowMS int64) PolicyTimeouts
-	// HasRoomFor reports whether n more sessions can be stored.
+	// HasRoomFor reports whether n more sessions can be stored, each with a new user.
 	HasRoomFor(n int) bool
 	// IsUserDisabled reports whether a user exists and is disabled.
 	IsUserDisabled(name string) bool
