@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"container/list"
 	"crypto/tls"
 	"errors"
@@ -16,12 +15,6 @@ import (
 )
 
 const (
-	// largeChunk is the size of reads while a client sends more than resp.BufferSize at once.
-	largeChunk = 64 << 10
-	// smallChunk is the size of reads while a client is blocked, and normally sends nothing.
-	smallChunk = 512
-	// chunkOverhead is the size of a list.Element and a bytes.Reader.
-	chunkOverhead = 96
 	// stallDelay is how long a write may take before read-ahead starts.
 	stallDelay = 5 * time.Millisecond
 	// lingerTimeout is how long a client may take to read its last replies.
@@ -38,7 +31,7 @@ type transport struct {
 	writeTimeout time.Duration
 	writeBy      time.Time // replaces writeTimeout while the replies exceed the budget; otherwise zero
 
-	// ahead has a *bytes.Reader for each chunk that is received, but not parsed yet. A slice would keep its largest size.
+	// ahead has each *chunk that is not parsed yet. A slice would keep its largest size.
 	ahead             list.List
 	streaming         bool // the last read filled its buffer
 	readErr, writeErr error
@@ -76,13 +69,13 @@ func (t *transport) readSocket(p []byte, deadline time.Time) int {
 // readAhead reads from the socket once and buffers the data for consumeReadAheadBuffer. It returns false if the memory
 // budget is exhausted.
 func (t *transport) readAhead(scratch []byte, deadline time.Time) bool {
-	unused := len(scratch) + chunkOverhead
+	unused := chunkBytes(len(scratch))
 	if !t.account.reserve(unused, buffering) {
 		return false
 	}
 	if n := t.readSocket(scratch, deadline); n > 0 {
-		t.ahead.PushBack(bytes.NewReader(bytes.Clone(scratch[:n])))
-		unused -= n + chunkOverhead
+		t.ahead.PushBack(newChunk(scratch[:n]))
+		unused -= chunkBytes(n)
 	}
 	t.account.release(unused)
 	return true
@@ -100,11 +93,12 @@ func (t *transport) consumeReadAheadBuffer(p []byte) int {
 	if first == nil {
 		return 0
 	}
-	chunk := first.Value.(*bytes.Reader)
-	n, _ := chunk.Read(p)
-	if chunk.Len() == 0 {
+	c := first.Value.(*chunk)
+	n := c.read(p)
+	if len(c.unread) == 0 {
 		t.ahead.Remove(first)
-		t.account.release(int(chunk.Size()) + chunkOverhead)
+		t.account.release(c.sizeBytes())
+		c.recycle()
 	}
 	return n
 }

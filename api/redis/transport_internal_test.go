@@ -20,8 +20,8 @@ func (endlessInput) SetReadDeadline(time.Time) error { return nil }
 // measures the heap.
 func TestReadAhead_KeepsOnlyWhatIsCharged(t *testing.T) {
 	const connections, unlimited = 64, -1 << 30
-	for chunkBytes, chunks := range map[int]int{1: 4000, largeChunk: 1} {
-		all, scratch := make([]transport, connections), make([]byte, chunkBytes)
+	for length, chunks := range map[int]int{1: 4000, largeChunk/2 + 1: 1, largeChunk: 1} {
+		all, scratch := make([]transport, connections), make([]byte, length)
 		before, charged := testutil.LiveHeapBytes(), 0
 		for i := range all {
 			c := &all[i]
@@ -30,13 +30,13 @@ func TestReadAhead_KeepsOnlyWhatIsCharged(t *testing.T) {
 			for range chunks {
 				c.readAhead(scratch, time.Time{})
 			}
-			for left := chunks*chunkBytes - 1; left > 0; {
-				left -= c.consumeReadAheadBuffer(scratch[:min(left, chunkBytes)])
+			for left := chunks*length - 1; left > 0; {
+				left -= c.consumeReadAheadBuffer(scratch[:min(left, length)])
 			}
 			charged += c.account.usedBytes() - unlimited
 		}
 		if heap := testutil.LiveHeapBytes() - before; heap > int64(charged)+1<<20 {
-			t.Errorf("chunks of %d bytes: %d bytes are kept, and %d charged", chunkBytes, heap, charged)
+			t.Errorf("chunks of %d bytes: %d bytes are kept, and %d charged", length, heap, charged)
 		}
 		runtime.KeepAlive(all)
 	}
