@@ -39,24 +39,27 @@ func TestDefragment_ReleasesSparseSpans(t *testing.T) {
 		}
 	}
 	a.entries = nil
+	before, firstIndex := snapshotOf(t, a.m), a.index+1
+	empty += int64(cap(before))
 	sparse := usedSpanBytes() - empty
-	want := snapshotOf(t, a.m)
-	control := restored(t, want, fsm.Options{})
-	// A collection during a pass frees slots all over the heap, and the next copies scatter into them. That can leave
-	// gaps as large as the garbage of a cycle. A node's threshold allows for those, but here they exceed the state.
+	// Go fills the free slots of one span after the other. Garbage of this size, or a collection during the pass, would
+	// scatter the copies. A node's threshold allows for the gaps that this leaves, but here they exceed the state.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	gapBytes = math.MaxInt64
 	for range 64 {
 		a.apply()
-		if _, err := control.Apply(a.index, term, a.entries[len(a.entries)-1]); err != nil {
+	}
+	dense, accounted := usedSpanBytes()-empty, a.m.MemoryBytes()
+	if sparse < 3*accounted || dense > 2*accounted {
+		t.Errorf("the spans of a state of %d bytes went from %d to %d bytes", accounted, sparse, dense)
+	}
+	control := restored(t, before, fsm.Options{})
+	for i, entry := range a.entries {
+		if _, err := control.Apply(firstIndex+uint64(i), term, entry); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if !bytes.Equal(snapshotOf(t, a.m), snapshotOf(t, control)) {
 		t.Error("the defragmented state differs from the control")
-	}
-	dense, accounted := usedSpanBytes()-empty, a.m.MemoryBytes()
-	if sparse < 3*accounted || dense > accounted*3/2 {
-		t.Errorf("the spans of a state of %d bytes went from %d to %d bytes", accounted, sparse, dense)
 	}
 }

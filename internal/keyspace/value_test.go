@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // restore passes a value through a snapshot.
@@ -76,12 +77,14 @@ func TestElements_HaveBinaryScores(t *testing.T) {
 	}
 }
 
-func heapBytes() int {
-	var stats runtime.MemStats
-	runtime.GC()
-	runtime.GC() // empties sync.Pools
-	runtime.ReadMemStats(&stats)
-	return int(stats.HeapAlloc)
+// releasedBytes clears values, and returns the heap that this frees. The growth while they were built would include the
+// runtime's own allocations, such as several kilobytes for each new thread.
+func releasedBytes(values []keyspace.Value) int64 {
+	before := testutil.LiveHeapBytes()
+	clear(values)
+	after := testutil.LiveHeapBytes()
+	runtime.KeepAlive(values)
+	return before - after
 }
 
 // The arguments are substrings of a longer line, so a value that failed to copy them would exceed its estimate.
@@ -96,7 +99,7 @@ func TestValue_SizeEstimatesHeap(t *testing.T) {
 			}
 			values := make([]keyspace.Value, 10000/c.elements)
 			s, estimate := newStore(), 0
-			before := heapBytes()
+			before := testutil.LiveHeapBytes()
 			for i := range values {
 				for j := range c.elements {
 					s.must(t, fmt.Sprintf(add, fmt.Sprintf("%0*d", c.bytes, j))+padding)
@@ -105,10 +108,11 @@ func TestValue_SizeEstimatesHeap(t *testing.T) {
 				estimate += values[i].Size()
 				s.must(t, "DEL k")
 			}
-			ratio := float64(estimate) / float64(heapBytes()-before)
-			t.Logf("%s %+v: Size %d is %.2f of the heap", values[0].Type(), c, values[0].Size(), ratio)
-			if ratio < 0.85 || ratio > 1.25 {
-				t.Fail()
+			// An allocation of the runtime makes the first too large, or the second too small.
+			grown := float64(testutil.LiveHeapBytes() - before)
+			released := float64(releasedBytes(values))
+			if float64(estimate) < 0.85*released || float64(estimate) > 1.25*max(grown, released) {
+				t.Errorf("%s %+v: the values count %d bytes, and take %.0f to %.0f", add, c, estimate, released, grown)
 			}
 		}
 	}
@@ -138,7 +142,6 @@ func TestValue_SizeEstimatesHeapAfterRemovals(t *testing.T) {
 	} {
 		values := make([]keyspace.Value, 50)
 		s, estimate := newStore(), 0
-		before := heapBytes()
 		for i := range values {
 			s.must(t, c.add)
 			s.must(t, c.remove)
@@ -146,10 +149,8 @@ func TestValue_SizeEstimatesHeapAfterRemovals(t *testing.T) {
 			estimate += values[i].Size()
 			s.must(t, "DEL k")
 		}
-		ratio := float64(estimate) / float64(heapBytes()-before)
-		runtime.KeepAlive(values)
-		if ratio < 0.85 {
-			t.Errorf("%.20s: Size %d is %.2f of the heap, want at least 0.85", c.remove, values[0].Size(), ratio)
+		if taken := releasedBytes(values); float64(estimate) < 0.85*float64(taken) || taken <= 0 {
+			t.Errorf("%.20s: the values count %d bytes and take %d, want at least 0.85 of that", c.remove, estimate, taken)
 		}
 	}
 }
