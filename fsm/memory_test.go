@@ -165,19 +165,26 @@ func TestMemoryBytes_CoverTheHeap(t *testing.T) {
 		cases[fmt.Sprint("lists of ", perKey)] = elementsOf("rpush", perKey, oneElement)
 		cases[fmt.Sprint("streams of ", perKey)] = elementsOf("xadd", perKey, streamEntry)
 	}
-	for name, w := range cases {
+	newEmptyShop := func() *shop {
 		a := newShop(t, fsm.Options{})
 		for n := range policies {
 			a.must(putPolicy(timers(fmt.Sprint("p", n), 60_000, 0, 0)))
 		}
-		heap, accounted := testutil.LiveHeapBytes(), a.m.MemoryBytes()
+		return a
+	}
+	releaseState := func(a *shop) int64 { return testutil.ReleasedBytes(func() { a.m = nil }) }
+	emptyHeap := releaseState(newEmptyShop())
+	for name, w := range cases {
+		a := newEmptyShop()
+		emptyAccounted := a.m.MemoryBytes()
 		a.fill(w, count)
-		heap, accounted = testutil.LiveHeapBytes()-heap, a.m.MemoryBytes()-accounted
-		t.Logf("%s take %d bytes each, and count %d", name, heap/count, accounted/count)
+		accounted := a.m.MemoryBytes() - emptyAccounted
 		if charged := a.m.Applications()[0].Usage.MemoryBytes; charged > 0 && charged < accounted {
 			t.Errorf("%s count %d bytes each, but only %d against the quota", name, accounted/count, charged/count)
 		}
-		if heap > accounted+accounted/16 {
+		heap := releaseState(a) - emptyHeap
+		t.Logf("%s take %d bytes each, and count %d", name, heap/count, accounted/count)
+		if heap > accounted+accounted/16 || heap < count {
 			t.Errorf("%s take %d bytes each, but count %d", name, heap/count, accounted/count)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,16 +76,6 @@ func TestElements_HaveBinaryScores(t *testing.T) {
 	}
 }
 
-// releasedBytes clears values, and returns the heap that this frees. The growth while they were built would include the
-// runtime's own allocations, such as several kilobytes for each new thread.
-func releasedBytes(values []keyspace.Value) int64 {
-	before := testutil.LiveHeapBytes()
-	clear(values)
-	after := testutil.LiveHeapBytes()
-	runtime.KeepAlive(values)
-	return before - after
-}
-
 // The arguments are substrings of a longer line, so a value that failed to copy them would exceed its estimate.
 func TestValue_SizeEstimatesHeap(t *testing.T) {
 	padding := strings.Repeat(" ", 200)
@@ -110,7 +99,7 @@ func TestValue_SizeEstimatesHeap(t *testing.T) {
 			}
 			// An allocation of the runtime makes the first too large, or the second too small.
 			grown := float64(testutil.LiveHeapBytes() - before)
-			released := float64(releasedBytes(values))
+			released := float64(testutil.ReleasedBytes(func() { clear(values) }))
 			if float64(estimate) < 0.85*released || float64(estimate) > 1.25*max(grown, released) {
 				t.Errorf("%s %+v: the values count %d bytes, and take %.0f to %.0f", add, c, estimate, released, grown)
 			}
@@ -149,7 +138,8 @@ func TestValue_SizeEstimatesHeapAfterRemovals(t *testing.T) {
 			estimate += values[i].Size()
 			s.must(t, "DEL k")
 		}
-		if taken := releasedBytes(values); float64(estimate) < 0.85*float64(taken) || taken <= 0 {
+		taken := testutil.ReleasedBytes(func() { clear(values) })
+		if float64(estimate) < 0.85*float64(taken) || taken <= 0 {
 			t.Errorf("%.20s: the values count %d bytes and take %d, want at least 0.85 of that", c.remove, estimate, taken)
 		}
 	}

@@ -10,3 +10,14 @@ func LiveHeapBytes() int64 {
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
 }
+
+// ReleasedBytes returns the size of the objects that release makes unreachable. Unlike the growth of LiveHeapBytes
+// while they were built, it is not raised by the runtime's own allocations, such as 5 KiB for each new thread. Its
+// callers must not be parallel tests.
+func ReleasedBytes(release func()) int64 {
+	before := LiveHeapBytes()
+	release()
+	after := LiveHeapBytes()
+	runtime.KeepAlive(release) // and with it the variables that it has cleared
+	return before - after
+}
