@@ -26,7 +26,7 @@ type dictEntry[V any] struct {
 	name  string
 }
 
-// maxShortNameBytes is the longest name whose comparison takes no longer than linearStepCost.
+// maxShortNameBytes is the longest name whose comparison takes only a small multiple of linearStepCost.
 const maxShortNameBytes = 64
 
 // hashName returns 53 bits, since JavaScript and Lua clients keep cursors in doubles. The hash needs no secret seed:
@@ -61,10 +61,8 @@ func (d dict[V]) find(name string) (index int, found bool) {
 		return d.search(want)
 	}
 	for leaf := range d.entries.leaves() {
-		for i := range leaf.count {
-			if leaf.items.FirstNumber(i) == want.hash && leaf.item(i).name == name {
-				return index + i, true
-			}
+		if i := leaf.items.Index(want.hash, name); i >= 0 {
+			return index + i, true
 		}
 		index += leaf.count
 	}

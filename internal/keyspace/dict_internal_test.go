@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -22,5 +23,47 @@ func TestHashName_DoesNotCopyTheName(t *testing.T) { // not parallel: other test
 	name := strings.Repeat("x", 1<<16)
 	if got := testing.AllocsPerRun(10, func() { hashName(name) }); got > 0 {
 		t.Errorf("got %v allocations, want none", got)
+	}
+}
+
+// fullSmallDict returns maxSmall entries whose names differ only at their end.
+func fullSmallDict(hash func(name string) uint64) dict[float64] {
+	entries := make([]dictEntry[float64], maxSmall)
+	for i := range entries {
+		name := paddedName(i)
+		entries[i] = dictEntry[float64]{value: float64(i), hash: hash(name), name: name}
+	}
+	return dict[float64]{newTree(entries)}
+}
+
+func paddedName(i int) string { return fmt.Sprintf("%0*d", maxShortNameBytes-1, i) }
+
+// collidingWith returns a hash function under which all names collide with one.
+func collidingWith(name string) func(string) uint64 {
+	return func(string) uint64 { return hashName(name) }
+}
+
+func TestDict_FindsNameAmongCollisions(t *testing.T) {
+	t.Parallel()
+	for _, i := range []int{0, 1, maxWidth, maxSmall - 1, maxSmall} {
+		name := paddedName(i)
+		if index, found := fullSmallDict(collidingWith(name)).find(name); index != i || found != (i < maxSmall) {
+			t.Errorf("name %d: got the index %d, found %v", i, index, found)
+		}
+	}
+}
+
+// BenchmarkDictFind searches a small dict for a missing name. It reports the time for each unit of work that findCost
+// charges; the costs assume a nanosecond.
+func BenchmarkDictFind(b *testing.B) {
+	missing := paddedName(maxSmall)
+	for name, hash := range map[string]func(string) uint64{"distinct": hashName, "colliding": collidingWith(missing)} {
+		b.Run(name, func(b *testing.B) {
+			d := fullSmallDict(hash)
+			for b.Loop() {
+				d.find(missing)
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N)/float64(d.findCost(missing)), "ns/unit")
+		})
 	}
 }

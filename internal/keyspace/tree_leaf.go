@@ -32,15 +32,15 @@ func fieldsOf(item any) itemFields {
 	return itemFields{name: item.(*string)}
 }
 
-// pack writes the hash first, where dict.find expects it.
+// pack writes the hash and the name first, where dict.find expects them.
 func (f *itemFields) pack(b *packed.Builder) {
 	if f.hash != nil {
 		b.AddNumber(*f.hash)
 	}
+	b.AddText(*f.name)
 	if f.score != nil {
 		b.AddNumber(math.Float64bits(*f.score))
 	}
-	b.AddText(*f.name)
 	if f.value != nil {
 		b.AddText(*f.value)
 	}
@@ -52,10 +52,10 @@ func (f *itemFields) unpack(r *packed.Reader) {
 	if f.hash != nil {
 		*f.hash = r.Number()
 	}
+	*f.name = r.Text()
 	if f.score != nil {
 		*f.score = math.Float64frombits(r.Number())
 	}
-	*f.name = r.Text()
 	if f.value != nil {
 		*f.value = r.Text()
 	}

@@ -56,8 +56,11 @@ func (l *List) start(i int) position {
 
 // end returns the position after record i.
 func (l *List) end(i int) position {
-	p := l.encoded[len(l.encoded)-countBytes-(l.Len()-i)*positionBytes:]
-	return position{data: int(p[0]) | int(p[1])<<8, long: int(p[2])}
+	return decodePosition(l.encoded[len(l.encoded)-countBytes-(l.Len()-i)*positionBytes:])
+}
+
+func decodePosition(s string) position {
+	return position{data: int(s[0]) | int(s[1])<<8, long: int(s[2])}
 }
 
 // Record returns a Reader at the first field of record i, which must exist.
@@ -65,6 +68,24 @@ func (l *List) Record(i int) Reader { return Reader{list: l, next: l.start(i)} }
 
 // FirstNumber is Record(i).Number(), but faster.
 func (l *List) FirstNumber(i int) uint64 { return decodeNumber(l.encoded[l.start(i).data:]) }
+
+// Index returns the index of the first record that begins with a number and a string, or -1. All records must begin
+// with fields of these two types.
+func (l *List) Index(number uint64, text string) int {
+	count := l.Len()
+	if count == 0 {
+		return -1
+	}
+	ends := l.encoded[len(l.encoded)-countBytes-count*positionBytes:]
+	record := Reader{list: l}
+	for i := range count {
+		if record.Number() == number && record.Text() == text {
+			return i
+		}
+		record.next = decodePosition(ends[i*positionBytes:])
+	}
+	return -1
+}
 
 // InlineBytes returns the bytes that record i takes in the List's allocation. They depend on the record alone.
 func (l *List) InlineBytes(i int) int { return positionBytes + l.end(i).data - l.start(i).data }

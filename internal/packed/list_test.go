@@ -113,3 +113,28 @@ func TestDetach_CopiesOnlyInlineStrings(t *testing.T) {
 		}
 	}
 }
+
+func TestIndex_ComparesBothFields(t *testing.T) {
+	t.Parallel()
+	type key struct {
+		number uint64
+		text   string
+	}
+	long := strings.Repeat("x", packed.MaxInlineBytes)
+	keys := []key{{1, "a"}, {2, long + "a"}, {1, ""}, {1, long + "b"}, {1, long}, {2, "a"}, {1, long + "a"}, {1, "a"}}
+	var builder packed.Builder
+	for count := range len(keys) + 1 {
+		for _, k := range keys[:count] {
+			builder.AddNumber(k.number)
+			builder.AddText(k.text)
+			builder.AddText(long + "value")
+			builder.EndRecord()
+		}
+		list := builder.List()
+		for _, k := range keys {
+			if got, want := list.Index(k.number, k.text), slices.Index(keys[:count], k); got != want {
+				t.Errorf("%v in %d records: got %d, want %d", k, count, got, want)
+			}
+		}
+	}
+}
