@@ -65,6 +65,7 @@ func pressureCases() []pressureCase {
 		{name: "abandoned-writes", connections: 1000, noControl: true, prepare: abandonedWrites},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
+		{name: "mixed-requests", connections: 9000, noControl: true, prepare: mixedRequests},
 		{name: "all-callers", connections: 9000, noControl: true, prepare: allCallers},
 		{name: "all-callers-large-heap", connections: 9000, noControl: true, prepare: allCallersWithLargeHeap},
 		{name: "all-callers-many-keys", connections: 9000, noControl: true, prepare: allCallersWithManyKeys},
@@ -434,6 +435,20 @@ func proxiedHeaders(_ context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller {
 		return &caller{address: p.apis[nth%len(p.apis)], request: func(int) []byte { return request }, read: httpResponse}
 	}, nil
+}
+
+// mixedRequests guesses passwords on a third of its connections, and sends requests without a key on the others. Each
+// connection has its own subnet, and all wait in the same few queues.
+func mixedRequests(ctx context.Context, p *target) (callerFactory, error) {
+	guesser, err := wrongPasswords(ctx, p)
+	return func(nth int) *caller {
+		c := httpCaller(p, nth, func(host string, _ int) []byte { return encodeRequest("GET", host, "/v1/sessions", "", "") })
+		if nth/len(p.apis)%3 == 0 {
+			c = guesser(nth)
+		}
+		c.source = loopbackSubnet(nth)
+		return c
+	}, err
 }
 
 // allCallers combines the floods of an application, a service and unauthenticated clients, which wait in different

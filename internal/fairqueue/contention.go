@@ -8,6 +8,9 @@ import (
 // A backlog makes up for the time in which other work has had the processors. If that work is other backlogs, each one
 // lengthens the slices of the rest, until a pass through the run queue takes longer than Raft's timeouts allow. So the
 // more queues have a long backlog, the less each of these gets in one pass. docs/adr/0196 has the measurements.
+//
+// One backlog beside password hashes and garbage collections has the same effect, although few queues count. So a pass
+// that has come close to those timeouts reduces all long backlogs for a while, too.
 
 const (
 	// longBacklog is the number of waiting requests from which a queue counts, and from which a flow is slowed down. The
@@ -17,16 +20,34 @@ const (
 	uncontendedQueues = 3
 	// From this many queues, a slot starts one computation in each pass.
 	saturatedQueues = 6
+	// stallDelay is a fifth of the default heartbeat timeout. A heartbeat and its response need several passes.
+	stallDelay = 100 * time.Millisecond
+	// stallMemory spans several garbage collections of a busy node, so that the next one finds the backlogs reduced.
+	stallMemory = 10 * time.Second
 )
 
-// contention counts the queues with time slices that have a long backlog. Its methods are safe for concurrent use.
-type contention struct{ queues atomic.Int64 }
+// contention describes how crowded Go's run queue is. Its methods are safe for concurrent use.
+type contention struct {
+	queues    atomic.Int64              // with time slices and a long backlog
+	stalledAt atomic.Pointer[time.Time] // see observeDelay; nil = never
+}
 
 // processContention is shared by all nodes of a process, as Go's scheduler is.
 var processContention contention
 
+// observeDelay takes the time for which a slot was held up, and the number of its flow's waiting requests. A stall
+// without a long backlog, as when the whole process was stopped, does not count.
+func (c *contention) observeDelay(delay time.Duration, waiting int) {
+	if delay >= stallDelay && waiting >= longBacklog {
+		c.stalledAt.Store(new(time.Now()))
+	}
+}
+
 // reduction returns the current reduction of long backlogs.
 func (c *contention) reduction() reduction {
+	if stalledAt := c.stalledAt.Load(); stalledAt != nil && time.Since(*stalledAt) < stallMemory {
+		return 1
+	}
 	excess := float64(c.queues.Load() - uncontendedQueues)
 	return reduction(min(max(excess/(saturatedQueues-uncontendedQueues), 0), 1))
 }

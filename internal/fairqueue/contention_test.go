@@ -53,7 +53,7 @@ func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
 					}
 				}()
 			}
-			for _, pass := range []time.Duration{time.Second, 17 * time.Millisecond} {
+			for _, pass := range []time.Duration{64 * time.Millisecond, 17 * time.Millisecond} {
 				time.Sleep(pass)
 				started.Store(0)
 				select {
@@ -122,4 +122,53 @@ func TestContention_EndsWithCanceledRequests(t *testing.T) {
 			t.Errorf("got %d queues with a backlog and then %d, want 4 and 0", during, after)
 		}
 	})
+}
+
+// Time is simulated. One pass through the run queue takes firstPass, and each further one 20 ms.
+func TestTurns_LongPassReducesLongBacklogForAWhile(t *testing.T) {
+	t.Parallel()
+	const pass = 20 * time.Millisecond
+	for name, c := range map[string]struct {
+		firstPass, after time.Duration
+		waiting          int
+		wantReduced      bool
+	}{
+		"short pass":    {firstPass: 90 * time.Millisecond, waiting: 100},
+		"long pass":     {firstPass: 110 * time.Millisecond, waiting: 100, wantReduced: true},
+		"soon after":    {firstPass: 110 * time.Millisecond, waiting: 100, after: 5 * time.Second, wantReduced: true},
+		"long after":    {firstPass: 110 * time.Millisecond, waiting: 100, after: 10 * time.Second},
+		"short backlog": {firstPass: time.Minute, waiting: 15},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var passes atomic.Int64
+			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: 1})
+			turns.SetScheduler(fairqueue.SchedulerWithCPUs(1, func() {
+				if passes.Add(1) == 2 { // the first belongs to the goroutine that has found the slot free
+					time.Sleep(c.firstPass - pass)
+				}
+				time.Sleep(pass)
+			}))
+			turns.SetContention(new(fairqueue.Contention))
+			takeTurns(t, turns, c.waiting)
+			time.Sleep(c.after)
+			passes.Store(2)
+			const later = 100
+			takeTurns(t, turns, later)
+			if got := passes.Load() - 2; (got > later*3/4) != c.wantReduced {
+				t.Errorf("%s: %d turns took %d passes, want them reduced: %v", name, later, got, c.wantReduced)
+			}
+		})
+	}
+}
+
+func takeTurns(t *testing.T, turns *fairqueue.Turns, n int) {
+	var requests sync.WaitGroup
+	for range n {
+		requests.Go(func() {
+			if err := turns.Take(context.Background(), "shop", nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	requests.Wait()
 }

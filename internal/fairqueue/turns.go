@@ -67,16 +67,18 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 	if from != nil && from.withoutSlot {
 		return nil
 	}
-	heldSince := time.Now()
+	heldSince, backlog := time.Now(), 0
 	if from != nil {
-		heldSince = from.at
+		heldSince, backlog = from.at, from.backlog
 	}
 	s := t.scheduler
 	if yield != nil {
 		s = simulatedScheduler(yield)
 	}
 	slice := t.continueSlice(from, s)
-	if overdue := t.turnsDueIn(time.Since(heldSince)); overdue > 0 {
+	delay := time.Since(heldSince)
+	s.contention.observeDelay(delay, backlog)
+	if overdue := t.turnsDueIn(delay); overdue > 0 {
 		t.slots.startWithoutSlot(overdue, s.contention)
 	}
 	t.slots.release(path[0], slice)
