@@ -43,9 +43,15 @@ func (c *contention) observeDelay(delay time.Duration, waiting int) {
 	}
 }
 
+// hasRecentStall takes the absolute age, because the real clock is years ahead of that of a synctest bubble.
+func (c *contention) hasRecentStall() bool {
+	stalledAt := c.stalledAt.Load()
+	return stalledAt != nil && time.Since(*stalledAt).Abs() < stallMemory
+}
+
 // reduction returns the current reduction of long backlogs.
 func (c *contention) reduction() reduction {
-	if stalledAt := c.stalledAt.Load(); stalledAt != nil && time.Since(*stalledAt) < stallMemory {
+	if c.hasRecentStall() {
 		return 1
 	}
 	excess := float64(c.queues.Load() - uncontendedQueues)
