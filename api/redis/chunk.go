@@ -15,8 +15,8 @@ const (
 	chunkOverhead = 96
 )
 
-// chunkPools has the unused chunks, by the binary logarithm of their capacity. Without them, the input of large commands
-// would double their garbage, also that of the rejected ones.
+// chunkPools has the unused chunks, by the binary logarithm of their capacity. Without them, the input of large
+// commands would double their garbage, also that of the rejected ones.
 var chunkPools = newChunkPools()
 
 func newChunkPools() []sync.Pool {
