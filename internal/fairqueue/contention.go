@@ -10,7 +10,7 @@ import (
 // more queues have a long backlog, the less each of these gets in one pass. docs/adr/0196 has the measurements.
 //
 // One backlog beside password hashes and garbage collections has the same effect, although few queues count. So a pass
-// that has come close to those timeouts reduces all long backlogs for a while, too.
+// that has come close to those timeouts reduces the backlogs of floods for a while, too.
 
 const (
 	// longBacklog is the number of waiting requests from which a queue counts, and from which a flow is slowed down. The
@@ -20,6 +20,9 @@ const (
 	uncontendedQueues = 3
 	// From this many queues, a slot starts one computation in each pass.
 	saturatedQueues = 6
+	// floodBacklog is the number of waiting requests from which a flow reports a stall, and is slowed down after one. A
+	// stall can have other causes, and must not get an ordinary burst rejected.
+	floodBacklog = 256
 	// stallDelay is a fifth of the default heartbeat timeout. A heartbeat and its response need several passes.
 	stallDelay = 100 * time.Millisecond
 	// stallMemory spans several garbage collections of a busy node, so that the next one finds the backlogs reduced.
@@ -35,10 +38,9 @@ type contention struct {
 // processContention is shared by all nodes of a process, as Go's scheduler is.
 var processContention contention
 
-// observeDelay takes the time for which a slot was held up, and the number of its flow's waiting requests. A stall
-// without a long backlog, as when the whole process was stopped, does not count.
+// observeDelay takes the time for which a slot was held up, and the number of its flow's waiting requests.
 func (c *contention) observeDelay(delay time.Duration, waiting int) {
-	if delay >= stallDelay && waiting >= longBacklog {
+	if delay >= stallDelay && waiting >= floodBacklog {
 		c.stalledAt.Store(new(time.Now()))
 	}
 }
@@ -51,9 +53,6 @@ func (c *contention) hasRecentStall() bool {
 
 // reduction returns the current reduction of long backlogs.
 func (c *contention) reduction() reduction {
-	if c.hasRecentStall() {
-		return 1
-	}
 	excess := float64(c.queues.Load() - uncontendedQueues)
 	return reduction(min(max(excess/(saturatedQueues-uncontendedQueues), 0), 1))
 }
@@ -62,6 +61,9 @@ func (c *contention) reduction() reduction {
 func (c *contention) reductionOf(waiting int) reduction {
 	if waiting < longBacklog {
 		return 0
+	}
+	if waiting >= floodBacklog && c.hasRecentStall() {
+		return 1
 	}
 	return c.reduction()
 }

@@ -124,24 +124,25 @@ func TestContention_EndsWithCanceledRequests(t *testing.T) {
 	})
 }
 
-// Time is simulated. One pass through the run queue takes firstPass, and each further one 20 ms.
-func TestTurns_LongPassReducesLongBacklogForAWhile(t *testing.T) {
+// Time is simulated. One pass through the run queue takes firstPass, and each further one 4 ms.
+func TestTurns_LongPassReducesFloodForAWhile(t *testing.T) {
 	t.Parallel()
-	const pass = 20 * time.Millisecond
+	const pass, long = 4 * time.Millisecond, 110 * time.Millisecond
 	for name, c := range map[string]struct {
 		firstPass, after time.Duration
-		waiting          int
+		waiting, later   int
 		wantReduced      bool
 	}{
-		"short pass":    {firstPass: 90 * time.Millisecond, waiting: 100},
-		"long pass":     {firstPass: 110 * time.Millisecond, waiting: 100, wantReduced: true},
-		"soon after":    {firstPass: 110 * time.Millisecond, waiting: 100, after: 5 * time.Second, wantReduced: true},
-		"long after":    {firstPass: 110 * time.Millisecond, waiting: 100, after: 10 * time.Second},
-		"short backlog": {firstPass: time.Minute, waiting: 15},
+		"short pass":          {firstPass: 90 * time.Millisecond, waiting: 400, later: 2000},
+		"long pass":           {firstPass: long, waiting: 400, later: 2000, wantReduced: true},
+		"soon after":          {firstPass: long, waiting: 400, later: 2000, after: 5 * time.Second, wantReduced: true},
+		"long after":          {firstPass: long, waiting: 400, later: 2000, after: 10 * time.Second},
+		"stall of a burst":    {firstPass: time.Minute, waiting: 200, later: 2000},
+		"burst after a stall": {firstPass: long, waiting: 400, later: 200},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var passes atomic.Int64
-			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: 1})
+			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: 16})
 			turns.SetScheduler(fairqueue.SchedulerWithCPUs(1, func() {
 				if passes.Add(1) == 2 { // the first belongs to the goroutine that has found the slot free
 					time.Sleep(c.firstPass - pass)
@@ -152,10 +153,9 @@ func TestTurns_LongPassReducesLongBacklogForAWhile(t *testing.T) {
 			takeTurns(t, turns, c.waiting)
 			time.Sleep(c.after)
 			passes.Store(2)
-			const later = 100
-			takeTurns(t, turns, later)
-			if got := passes.Load() - 2; (got > later*3/4) != c.wantReduced {
-				t.Errorf("%s: %d turns took %d passes, want them reduced: %v", name, later, got, c.wantReduced)
+			takeTurns(t, turns, c.later)
+			if got := int(passes.Load() - 2); (got > c.later*2/3) != c.wantReduced {
+				t.Errorf("%s: %d turns took %d passes, want them reduced: %v", name, c.later, got, c.wantReduced)
 			}
 		})
 	}
