@@ -135,7 +135,7 @@ func TestTurns_LongPassReducesFloodForAWhile(t *testing.T) {
 	}{
 		"short pass":          {firstPass: 90 * time.Millisecond, waiting: 400, later: 2000},
 		"long pass":           {firstPass: long, waiting: 400, later: 2000, wantReduced: true},
-		"soon after":          {firstPass: long, waiting: 400, later: 2000, after: 5 * time.Second, wantReduced: true},
+		"soon after":          {firstPass: long, waiting: 400, later: 2000, after: time.Second, wantReduced: true},
 		"long after":          {firstPass: long, waiting: 400, later: 2000, after: 10 * time.Second},
 		"stall of a burst":    {firstPass: time.Minute, waiting: 200, later: 2000},
 		"burst after a stall": {firstPass: long, waiting: 400, later: 200},
