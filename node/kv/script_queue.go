@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -122,7 +123,12 @@ func firstScriptKey(t contract.Transaction) string {
 func (k *authenticatedApp) drainScriptQueue(name scriptQueueName) {
 	all := &k.service.scriptQueues
 	var ticket uint64
-	for jobs := all.leadingJobs(name); len(jobs) > 0; jobs = all.leadingJobs(name) {
+	for {
+		all.rejectLateCalls(name, k.service.isTooLateForBatch)
+		jobs := all.leadingJobs(name)
+		if len(jobs) == 0 {
+			break
+		}
 		var outcomes []fsm.TxOutcome
 		outcomes, ticket = k.executeAndCommitScriptJobs(jobs, ticket)
 		for i, out := range outcomes {
@@ -142,6 +148,25 @@ func (job *scriptJob) finish(out fsm.TxOutcome) {
 	}
 	job.call.outcomes = append(job.call.outcomes, out)
 	job.call.pending = job.call.pending[1:]
+}
+
+// reject finishes a job that is too late to run again. An error of its latest run takes precedence.
+func (job *scriptJob) reject() {
+	job.finish(failedOutcomes(cmp.Or(job.err, errTooManyScripts()), 1)[0])
+}
+
+// rejectLateCalls ends the leading calls that are late. They do not count as served, or the queue would take their
+// rejections for its rate, and admit more calls that become late.
+func (q *scriptQueues) rejectLateCalls(name scriptQueueName, isLate func(context.Context) bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	queue := q.byName[name]
+	for next := queue.Next(); next != nil && isLate(next.Value.ctx); next = queue.Next() {
+		call := next.Value
+		call.pending[0].reject()
+		queue.Remove(next)
+		close(call.done)
+	}
 }
 
 // leadingJobs returns the jobs for the next batch. If there are none, it deletes the queue.
@@ -220,8 +245,18 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 // isTooLateToStart reports whether less than a fifth of a request's time is left, which by default is one script's
 // limit. A script that started now could fail with that limit although it is short.
 func (s *Service) isTooLateToStart(ctx context.Context) bool {
+	return hasLessTimeThan(ctx, s.config.RequestTimeout/5)
+}
+
+// isTooLateForBatch is isTooLateToStart with a margin for a read index and the batch's earlier scripts. Without it, a
+// queue whose calls are all nearly late would commit one script at a time.
+func (s *Service) isTooLateForBatch(ctx context.Context) bool {
+	return hasLessTimeThan(ctx, s.config.RequestTimeout/4)
+}
+
+func hasLessTimeThan(ctx context.Context, d time.Duration) bool {
 	deadline, limited := ctx.Deadline()
-	return limited && time.Until(deadline) < s.config.RequestTimeout/5
+	return limited && time.Until(deadline) < d
 }
 
 // executeScriptsSpeculatively runs the jobs' scripts on one draft and returns the transactions to commit and their

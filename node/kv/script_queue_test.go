@@ -1,0 +1,89 @@
+package kv_test
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/node/kv"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// The request timeout of these tests is a minute of simulated time.
+
+// Each read index would be a round trip, during which the key's reservation also holds up the other nodes.
+func TestScriptQueue_LateCallsCostNoReadIndex(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const script, late = "eval return(redis.call('incr',KEYS[1])) 1 counter", 50
+		s, k := newServerWithApplication(t)
+		s.Log.SetCommitTime(50 * time.Second)
+		var calls sync.WaitGroup
+		calls.Go(func() { execCommands(t.Context(), k, script) })
+		synctest.Wait()
+		before := s.Log.ReadIndexes()
+		for range late {
+			calls.Go(func() {
+				if err := execCommands(t.Context(), kv.NewConnection(k), script).Err; !isOverloaded(err) {
+					t.Errorf("got %v, want overloaded", err)
+				}
+			})
+		}
+		calls.Wait()
+		if got := s.Log.ReadIndexes() - before; got != 0 {
+			t.Errorf("got %d read indexes for %d late calls, want none", got, late)
+		}
+		s.Log.SetCommitTime(0)
+		if got := execCommands(t.Context(), k, "incr counter"); got.Err != nil || got.Replies[0].Int != 2 {
+			t.Errorf("got %v and %v, want 2: a rejected script has had an effect", got.Replies, got.Err)
+		}
+	})
+}
+
+// The queue admits its first burst whole, because it does not know its rate yet. Later calls should be served, or be
+// rejected on arrival. A few become late, because the rate varies: the log also commits the counts of the rejections.
+func TestScriptQueue_RecoversFromBurst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			// Four such replies fill a batch, so the capacity is at most one call a second.
+			script     = "eval return{redis.call('incr',KEYS[1]),string.rep('x',17000)} 1 counter"
+			commitTime = 4 * time.Second
+			interval   = 100 * time.Millisecond
+			duration   = 4 * time.Minute
+			burst      = 30 * time.Second
+		)
+		s, k := newServerWithApplication(t)
+		s.Log.SetCommitTime(commitTime)
+		var (
+			calls                sync.WaitGroup
+			served, rejectedLate atomic.Int64
+		)
+		begin := time.Now()
+		for arrival := range time.Tick(interval) {
+			if arrival.Sub(begin) > duration {
+				break
+			}
+			calls.Go(func() {
+				err := execCommands(t.Context(), kv.NewConnection(k), script).Err
+				switch {
+				case err == nil:
+					served.Add(1)
+				case !isOverloaded(err):
+					t.Errorf("got %v, want success or overloaded", err)
+				case time.Since(arrival) > 0 && arrival.Sub(begin) > burst:
+					rejectedLate.Add(1)
+				}
+			})
+		}
+		calls.Wait()
+		if rejectedLate.Load() >= served.Load()/2 {
+			t.Errorf("got %d rejections after a wait, want fewer than half of the %d served calls",
+				rejectedLate.Load(), served.Load())
+		}
+	})
+}
+
+func isOverloaded(err error) bool { return session.CodeOf(err) == session.CodeOverloaded }
