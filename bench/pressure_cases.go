@@ -43,6 +43,8 @@ func pressureCases() []pressureCase {
 		{name: "list-inserts-10x", multiple: 10, connections: overloadConnections, prepare: listInserts(20_000)},
 		{name: "long-list-inserts-10x", multiple: 10, connections: overloadConnections, prepare: listInserts(500_000)},
 		{name: "scripts-10x", multiple: 10, connections: overloadConnections, prepare: scripts},
+		{name: "shared-key-10x", multiple: 10, connections: overloadConnections, prepare: sharedKey(true)},
+		{name: "undeclared-key-10x", multiple: 10, connections: overloadConnections, prepare: sharedKey(false)},
 		{name: "pipelined-reads", connections: 300, prepare: pipelinedReads},
 		{name: "trims", connections: 3, memoryMiB: 4096, prepare: trims},
 		{name: "unions", connections: 12, prepare: unions},
@@ -154,6 +156,21 @@ func listInserts(length int) func(context.Context, *target) (callerFactory, erro
 func scripts(_ context.Context, p *target) (callerFactory, error) {
 	const loop = "local sum = 0 for i = 1, 50000 do sum = sum + i end return redis.call('INCR', KEYS[1])"
 	return pipelines(p, encodeCommand("EVAL", loop, 1, "counter")), nil
+}
+
+// sharedKey runs scripts that count the requests of each client and of all, as a rate limiter does. They all conflict,
+// although their first keys differ.
+func sharedKey(isDeclared bool) func(context.Context, *target) (callerFactory, error) {
+	const script = "redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2] or ARGV[1])"
+	keys := 1
+	if isDeclared {
+		keys = 2
+	}
+	return func(_ context.Context, p *target) (callerFactory, error) {
+		return func(nth int) *caller {
+			return pipelines(p, encodeCommand("EVAL", script, keys, fmt.Sprint("client", nth), "total"))(nth)
+		}, nil
+	}
 }
 
 func pipelinedReads(ctx context.Context, p *target) (callerFactory, error) {

@@ -45,6 +45,16 @@ func (m *Machine) IsKeyReservationBlocked(application string, ticket uint64) boo
 	})
 }
 
+// KeyReservations returns how many of an application's transactions, at all nodes, have reserved keys for their retry.
+func (m *Machine) KeyReservations(application string) int {
+	return withReadLock(m, func(s *state) int {
+		if a := s.applications.Find(application); a != nil {
+			return a.Reservations()
+		}
+		return 0
+	})
+}
+
 // AddKeyspaceListener registers a listener until stop is called.
 func (m *Machine) AddKeyspaceListener(application string, l KeyspaceListener) (stop func()) {
 	m.withWriteLock(func() { m.observers.listeners.Add(application, &l) })

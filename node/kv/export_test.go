@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -87,6 +88,26 @@ func (laggingLog) WaitApplied(context.Context, uint64) error { return context.De
 func FailWaitsForReservations(k contract.Keyspace) {
 	s := k.(*connKeyspace).service
 	s.log = laggingLog{s.log}
+}
+
+// pollingLog waits for entries that are not applied yet, which nodetest's log does not.
+type pollingLog struct{ core.Log }
+
+func (l pollingLog) WaitApplied(ctx context.Context, index uint64) error {
+	for l.AppliedIndex() < index {
+		select {
+		case <-time.After(time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// BlockInWaitsForReservations lets simulated time pass while a write at k's node waits for the turn of its ticket.
+func BlockInWaitsForReservations(k contract.Keyspace) {
+	s := k.(*connKeyspace).service
+	s.log = pollingLog{s.log}
 }
 
 // NewConnection returns the keyspace of another connection of k's application.

@@ -4,7 +4,53 @@ import (
 	"context"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
+
+// reservation is the place of a transaction's retry among the writers of its keys. The zero value is none.
+type reservation struct {
+	ticket uint64 // 0 = none
+	index  uint64 // of the entry that has issued the ticket
+}
+
+// awaitTurn waits until no earlier reservation blocks r. If it fails, it has abandoned r.
+func (k *authenticatedApp) awaitTurn(ctx context.Context, r reservation) error {
+	if r.ticket == 0 {
+		return nil
+	}
+	s := k.service
+	for index := r.index; s.log.WaitApplied(ctx, index) == nil; index++ {
+		index = s.log.AppliedIndex()
+		if !s.fsm.IsKeyReservationBlocked(k.name, r.ticket) {
+			return nil
+		}
+	}
+	k.abandonReservation(r.ticket)
+	return errTooManyScripts()
+}
+
+// Scripts that conflict with each other commit one after the other, and each retry waits in the same queues as the first
+// attempts of further scripts. With a second of backlog, about one would commit each second. So while many transactions
+// wait for a retry, further scripts wait before their first attempt.
+const (
+	// manyReservations of one application limit its attempts. One node's attempts must be able to reach this number.
+	manyReservations = maxContendedAttempts / 2
+	// maxContendedAttempts is for each application at a node. Those of seven nodes fit into its 256 reservations.
+	maxContendedAttempts = 32
+)
+
+func newContendedAttempts() *fairqueue.Semaphore {
+	return fairqueue.NewFlowLimit(maxContendedAttempts, "conflicting scripts")
+}
+
+// admitAttempt waits until a batch of scripts without a ticket may run. The caller must call release once the batch has
+// no ticket again.
+func (k *authenticatedApp) admitAttempt(ctx context.Context) (release func(), err error) {
+	if k.service.fsm.KeyReservations(k.name) < manyReservations {
+		return func() {}, nil
+	}
+	return k.service.contendedAttempts.Acquire(ctx, k.name)
+}
 
 // abandonReservation releases the keys of a transaction that will not be retried. Otherwise their writers would wait
 // until the reservation expires, as they still do if the release fails. It does not block, and ignores ticket 0.

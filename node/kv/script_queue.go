@@ -3,7 +3,6 @@ package kv
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -38,7 +37,7 @@ func draftTimeFor(ticket uint64) time.Duration {
 // scriptCallCost is the cost of a call in a script queue. All calls count alike, so the value is arbitrary.
 const scriptCallCost = time.Millisecond
 
-// scriptQueues groups a node's Lua scripts by their first Redis key. The scripts of one queue run in turn on one
+// scriptQueues groups a node's Lua scripts by one of their Redis keys. The scripts of one queue run in turn on one
 // uncommitted view of the data (fsm.SpeculativeTx) and share a log command, so they do not conflict with each other.
 type scriptQueues struct {
 	slots *fairqueue.Semaphore // by application
@@ -50,7 +49,7 @@ type scriptQueues struct {
 // scriptQueueName identifies a script queue.
 type scriptQueueName struct {
 	applicationKey session.KeyHash
-	firstKey       string
+	key            string // see contendedKeys.queueOf
 }
 
 // scriptQueue holds the unfinished calls for one key. It has a single flow.
@@ -87,7 +86,7 @@ func (k *authenticatedApp) runScripts(
 		}
 		call.pending = append(call.pending, &scriptJob{call: call, tx: &pipeline[i]})
 	}
-	if !k.enqueueScripts(ctx, scriptQueueName{k.hash, firstScriptKey(pipeline[0])}, call) {
+	if !k.enqueueScripts(ctx, k.service.contendedKeys.queueOf(k.hash, pipeline[0]), call) {
 		return failedOutcomes(errTooManyScripts(), 1)
 	}
 	<-call.done
@@ -112,23 +111,25 @@ func (k *authenticatedApp) enqueueScripts(ctx context.Context, name scriptQueueN
 	return true
 }
 
-func firstScriptKey(t contract.Transaction) string {
-	if args := t.Commands[slices.IndexFunc(t.Commands, isScriptCommand)].Args; len(args) > 2 && args[1] != "0" {
-		return args[2]
-	}
-	return ""
-}
-
 // drainScriptQueue runs the jobs of a queue until it is empty.
 func (k *authenticatedApp) drainScriptQueue(name scriptQueueName) {
-	all := &k.service.scriptQueues
-	var ticket uint64
-	for {
-		all.rejectLateCalls(name, k.service.isTooLateForBatch)
-		jobs := all.leadingJobs(name)
-		if len(jobs) == 0 {
-			break
+	for jobs := k.nextScriptJobs(name); len(jobs) > 0; {
+		release, err := k.admitAttempt(jobs[0].call.ctx)
+		if err != nil {
+			k.service.scriptQueues.rejectFirstCall(name, err)
+			jobs = k.nextScriptJobs(name)
+			continue
 		}
+		jobs = k.attemptScriptJobs(name)
+		release()
+	}
+}
+
+// attemptScriptJobs runs one batch of a queue, and its retries under a ticket. It returns the queue's next jobs.
+func (k *authenticatedApp) attemptScriptJobs(name scriptQueueName) []*scriptJob {
+	var ticket uint64
+	jobs := k.nextScriptJobs(name)
+	for len(jobs) > 0 {
 		var outcomes []fsm.TxOutcome
 		outcomes, ticket = k.executeAndCommitScriptJobs(jobs, ticket)
 		for i, out := range outcomes {
@@ -136,9 +137,20 @@ func (k *authenticatedApp) drainScriptQueue(name scriptQueueName) {
 		}
 		lastFailed := len(outcomes) > 0 && outcomes[len(outcomes)-1].Err != nil
 		retriesUnderTicket := ticket != 0 && !lastFailed
-		all.returnCalls(name, retriesUnderTicket)
+		k.service.scriptQueues.returnCalls(name, retriesUnderTicket)
+		jobs = k.nextScriptJobs(name)
+		if ticket == 0 {
+			break
+		}
 	}
 	k.abandonReservation(ticket)
+	return jobs
+}
+
+// nextScriptJobs returns the jobs for a queue's next batch. If there are none, the queue no longer exists.
+func (k *authenticatedApp) nextScriptJobs(name scriptQueueName) []*scriptJob {
+	k.service.scriptQueues.rejectLateCalls(name, k.service.isTooLateForBatch)
+	return k.service.scriptQueues.leadingJobs(name)
 }
 
 // finish records the outcome of a job, which must be the first pending one of its call.
@@ -150,23 +162,31 @@ func (job *scriptJob) finish(out fsm.TxOutcome) {
 	job.call.pending = job.call.pending[1:]
 }
 
-// reject finishes a job that is too late to run again. An error of its latest run takes precedence.
-func (job *scriptJob) reject() {
-	job.finish(failedOutcomes(cmp.Or(job.err, errTooManyScripts()), 1)[0])
-}
-
-// rejectLateCalls ends the leading calls that are late. They do not count as served, or the queue would take their
-// rejections for its rate, and admit more calls that become late.
+// rejectLateCalls ends the leading calls of a queue that are late.
 func (q *scriptQueues) rejectLateCalls(name scriptQueueName, isLate func(context.Context) bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	queue := q.byName[name]
-	for next := queue.Next(); next != nil && isLate(next.Value.ctx); next = queue.Next() {
-		call := next.Value
-		call.pending[0].reject()
-		queue.Remove(next)
-		close(call.done)
+	for queue.Len() > 0 && isLate(queue.Next().Value.ctx) {
+		rejectNextCall(queue, errTooManyScripts())
 	}
+}
+
+// rejectFirstCall ends the first call of a queue, which must have one.
+func (q *scriptQueues) rejectFirstCall(name scriptQueueName, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	rejectNextCall(q.byName[name], err)
+}
+
+// rejectNextCall fails a call's next job with err, or with the error of its latest run. The call does not count as
+// served, or the queue would take its rejections for its rate, and admit more calls that become late.
+func rejectNextCall(queue *scriptQueue, err error) {
+	next := queue.Next()
+	job := next.Value.pending[0]
+	job.finish(failedOutcomes(cmp.Or(job.err, err), 1)[0])
+	queue.Remove(next)
+	close(next.Value.done)
 }
 
 // leadingJobs returns the jobs for the next batch. If there are none, it deletes the queue.
@@ -238,8 +258,17 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 	if next == stepReturn {
 		return outcomes, ticket
 	}
-	more, ticket := k.submitTransactions(ctx, k.planCommand(ctx, batch[len(outcomes):], work), ticket)
-	return append(outcomes, more...), ticket
+	more, reserved := k.submitTransactions(ctx, k.planCommand(ctx, batch[len(outcomes):], work), ticket)
+	outcomes = append(outcomes, more...)
+	if reserved.ticket == 0 {
+		return outcomes, 0
+	}
+	resolved := k.service.contendedKeys.add(k.hash, *jobs[len(outcomes)].tx)
+	defer resolved()
+	if err := k.awaitTurn(ctx, reserved); err != nil {
+		return append(outcomes, failedOutcomes(err, 1)...), 0
+	}
+	return outcomes, reserved.ticket
 }
 
 // isTooLateToStart reports whether less than a fifth of a request's time is left, which by default is one script's

@@ -1,12 +1,14 @@
 package kv_test
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/kv"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -84,6 +86,63 @@ func TestScriptQueue_RecoversFromBurst(t *testing.T) {
 				rejectedLate.Load(), served.Load())
 		}
 	})
+}
+
+// The scripts wait in different queues, and commit one by one. There are more of them than reservations.
+func TestScripts_ConflictsCostFewEntriesEach(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const script, clients = "eval return(redis.call('incr','total')) 1 client%d", 400
+		s, k := newServerWithApplication(t)
+		s.Log.SetCommitTime(time.Millisecond)
+		before := s.Log.AppliedIndex()
+		incrementTotal(t, k, script, clients, 1)
+		if got := s.Log.AppliedIndex() - before; got > 8*clients {
+			t.Errorf("got %d entries for %d scripts, want at most 8 for each", got, clients)
+		}
+	})
+}
+
+func TestScripts_ShareCommitsByContendedKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const script, clients, rounds = "eval return(redis.call('incr',KEYS[2])) 2 client%d total", 20, 20
+		s, k := newServerWithApplication(t)
+		s.Log.SetCommitTime(time.Millisecond)
+		before := s.Log.AppliedIndex()
+		incrementTotal(t, k, script, clients, rounds)
+		if got := s.Log.AppliedIndex() - before; got > clients*rounds/2 {
+			t.Errorf("got %d entries for %d scripts, want at most half as many", got, clients*rounds)
+		}
+	})
+}
+
+// incrementTotal runs concurrent clients, which repeat a script that returns an incremented counter. format takes the
+// client's number.
+func incrementTotal(t *testing.T, k contract.Keyspace, format string, clients, rounds int) {
+	t.Helper()
+	kv.BlockInWaitsForReservations(k)
+	var (
+		calls sync.WaitGroup
+		seen  sync.Map
+	)
+	for client := range clients {
+		conn := kv.NewConnection(k)
+		calls.Go(func() {
+			for range rounds {
+				got := execCommands(t.Context(), conn, fmt.Sprintf(format, client))
+				if got.Err != nil {
+					t.Errorf("client %d: %v", client, got.Err)
+					return
+				}
+				total := got.Replies[0].Int
+				if _, repeated := seen.LoadOrStore(total, true); repeated || total < 1 || total > int64(clients*rounds) {
+					t.Errorf("client %d: got %v, want a new count up to %d", client, got.Replies[0], clients*rounds)
+				}
+			}
+		})
+	}
+	calls.Wait()
 }
 
 func isOverloaded(err error) bool { return session.CodeOf(err) == session.CodeOverloaded }
