@@ -38,6 +38,10 @@ type contention struct {
 // processContention is shared by all nodes of a process, as Go's scheduler is.
 var processContention contention
 
+// FloodReduction returns the part of their time slices that the longest backlogs of this process currently give up, from
+// 0 to 1. It is safe for concurrent use.
+func FloodReduction() float64 { return float64(processContention.reductionOf(floodBacklog)) }
+
 // observeDelay takes the time for which a slot was held up, and the number of its flow's waiting requests.
 func (c *contention) observeDelay(delay time.Duration, waiting int) {
 	if delay >= stallDelay && waiting >= floodBacklog {

@@ -23,6 +23,26 @@ func addBacklogs(ctx context.Context, c *fairqueue.Contention, queues int) {
 	synctest.Wait()
 }
 
+func TestFloodReduction_FollowsBacklogsOfProcess(t *testing.T) { // not parallel: other tests' backlogs would count
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(24 * time.Hour) // no stall of an earlier test is recent
+		ctx, stop := context.WithCancel(t.Context())
+		for range 6 {
+			slots := fairqueue.NewSemaphore(1, "pipelines").WithTimeSlices()
+			for range 100 {
+				go func() { _, _ = slots.Acquire(ctx, "flood") }() // the first one keeps the slot
+			}
+		}
+		synctest.Wait()
+		during := fairqueue.FloodReduction()
+		stop()
+		synctest.Wait()
+		if after := fairqueue.FloodReduction(); during != 1 || after != 0 {
+			t.Errorf("got %v during the floods and %v after them, want 1 and 0", during, after)
+		}
+	})
+}
+
 // Time is simulated. The second pass through the run queue is a rest, which exceeds its limit by 16 ms.
 func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
 	t.Parallel()

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
@@ -100,4 +101,7 @@ func (s *shedCounts) collect(out metric.SampleWriter) {
 			"Shed requests of the ten applications or users with the most, until five minutes after their last one.",
 			float64(r.Count), "application", r.Application, "user", r.User)
 	}
+	out.Gauge("backlog_reduction",
+		"How much clients with many waiting requests are slowed down to protect the others: 0 not at all, 1 most.",
+		fairqueue.FloodReduction())
 }
