@@ -35,23 +35,23 @@ type Service struct {
 	fsm    *fsm.Machine
 	log    core.Log
 
-	processors        *fairqueue.Semaphore
-	quickSlots        slotPools
-	expensiveSlots    slotPools
-	classifiers       sync.Map   // application name → *sessionKeyClassifier
-	compileMu         sync.Mutex // serializes additions to classifiers
-	applicationKeys   appKeyTouchSchedule
-	incidents         unreplicatedIncidentCounts
-	scriptQueues      scriptQueues
-	contendedKeys     *contendedKeys
-	contendedAttempts *fairqueue.Semaphore
-	decodeSlots       *fairqueue.Semaphore
-	ownerSlots        *fairqueue.Semaphore
-	background        *backgroundTasks
-	ownerBacklog      *ownerBacklog
-	replyBudget       *replyBudget
-	compiled          scriptCache
-	scriptClock       scriptClock
+	processors      *fairqueue.Semaphore
+	quickSlots      slotPools
+	expensiveSlots  slotPools
+	classifiers     sync.Map   // application name → *sessionKeyClassifier
+	compileMu       sync.Mutex // serializes additions to classifiers
+	applicationKeys appKeyTouchSchedule
+	incidents       unreplicatedIncidentCounts
+	scriptQueues    scriptQueues
+	contendedKeys   *contendedKeys
+	attemptLimit    attemptLimit
+	decodeSlots     *fairqueue.Semaphore
+	ownerSlots      *fairqueue.Semaphore
+	background      *backgroundTasks
+	ownerBacklog    *ownerBacklog
+	replyBudget     *replyBudget
+	compiled        scriptCache
+	scriptClock     scriptClock
 }
 
 // New returns a Service that reads from m, and uses requests and l to access the replicated log.
@@ -63,7 +63,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 		processors:  newProcessors(), quickSlots: newSlotPools(newQuickSlots),
 		expensiveSlots: newSlotPools(newExpensiveSlots), ownerSlots: newOwnerSlots(), replyBudget: newReplyBudget(),
 		background: background, ownerBacklog: newOwnerBacklog(background, c.Logger),
-		contendedKeys: newContendedKeys(), contendedAttempts: newContendedAttempts(),
+		contendedKeys: newContendedKeys(), attemptLimit: newAttemptLimit(),
 		scriptQueues: scriptQueues{
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},

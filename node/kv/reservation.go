@@ -2,8 +2,11 @@ package kv
 
 import (
 	"context"
+	"fmt"
+	"hash/maphash"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
@@ -29,27 +32,44 @@ func (k *authenticatedApp) awaitTurn(ctx context.Context, r reservation) error {
 	return errTooManyScripts()
 }
 
-// Scripts that conflict with each other commit one after the other, and each retry waits in the same queues as the first
-// attempts of further scripts. With a second of backlog, about one would commit each second. So while many transactions
-// wait for a retry, further scripts wait before their first attempt.
+// Scripts that conflict with each other commit one by one, and each retry waits in the same queues as the first attempts
+// of further scripts. With a second of backlog, only a few would commit each second. So while many transactions wait
+// for a retry, further scripts wait before their first attempt.
 const (
 	// manyReservations of one application limit its attempts. One node's attempts must be able to reach this number.
 	manyReservations = maxContendedAttempts / 2
-	// maxContendedAttempts is for each application at a node. Those of seven nodes fit into its 256 reservations.
+	// maxContendedAttempts is for each script at a node. Those of seven nodes fit into an application's 256 reservations.
 	maxContendedAttempts = 32
 )
 
-func newContendedAttempts() *fairqueue.Semaphore {
-	return fairqueue.NewFlowLimit(maxContendedAttempts, "conflicting scripts")
+// attemptLimit has slots for each script, so that one which conflicts holds up no other. It is safe for concurrent use.
+type attemptLimit struct {
+	seed  maphash.Seed
+	slots *fairqueue.Semaphore
 }
 
-// admitAttempt waits until a batch of scripts without a ticket may run. The caller must call release once the batch has
-// no ticket again.
-func (k *authenticatedApp) admitAttempt(ctx context.Context) (release func(), err error) {
+func newAttemptLimit() attemptLimit {
+	return attemptLimit{maphash.MakeSeed(), fairqueue.NewFlowLimit(maxContendedAttempts, "conflicting scripts")}
+}
+
+// acquire waits for a slot of the first script of t.
+func (l attemptLimit) acquire(
+	ctx context.Context, application string, t contract.Transaction,
+) (release func(), err error) {
+	var sourceOrSHA string
+	if args := firstScriptArgs(t); len(args) > 0 {
+		sourceOrSHA = args[0]
+	}
+	return l.slots.Acquire(ctx, fmt.Sprintf("%s %x", application, maphash.String(l.seed, sourceOrSHA)))
+}
+
+// admitAttempt waits until a batch that begins with job may run without a ticket. The caller must call release once the
+// batch has no ticket again.
+func (k *authenticatedApp) admitAttempt(job *scriptJob) (release func(), err error) {
 	if k.service.fsm.KeyReservations(k.name) < manyReservations {
 		return func() {}, nil
 	}
-	return k.service.contendedAttempts.Acquire(ctx, k.name)
+	return k.service.attemptLimit.acquire(job.call.ctx, k.name, *job.tx)
 }
 
 // abandonReservation releases the keys of a transaction that will not be retried. Otherwise their writers would wait

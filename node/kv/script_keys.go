@@ -19,10 +19,14 @@ const (
 	contentionMemory = 250 * time.Millisecond
 )
 
-// declaredKeys returns the leading keys of the first script command of t, which must have one. A malformed command has
-// none.
+// firstScriptArgs returns the arguments of the first script command of t, which must have one.
+func firstScriptArgs(t contract.Transaction) []string {
+	return t.Commands[slices.IndexFunc(t.Commands, isScriptCommand)].Args
+}
+
+// declaredKeys returns the leading keys of the first script of t. A malformed command has none.
 func declaredKeys(t contract.Transaction) []string {
-	args := t.Commands[slices.IndexFunc(t.Commands, isScriptCommand)].Args
+	args := firstScriptArgs(t)
 	if len(args) < 2 {
 		return nil
 	}
@@ -74,6 +78,12 @@ func (c *contendedKeys) conflictsOf(name scriptQueueName) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.conflicts[hash]
+}
+
+// hasBetterQueue reports whether t declares a key that is more contended than that of its current queue.
+func (c *contendedKeys) hasBetterQueue(current scriptQueueName, t contract.Transaction) bool {
+	best := c.queueOf(current.applicationKey, t)
+	return best != current && c.conflictsOf(best) > c.conflictsOf(current)
 }
 
 // queueOf returns the queue for t: that of its most contended key, or of the first among equals.

@@ -61,7 +61,9 @@ type scriptCall struct {
 	encoder  commandEncoder
 	pending  []*scriptJob
 	outcomes []fsm.TxOutcome
-	done     chan struct{}
+	queue    scriptQueueName
+	hasMoved bool          // from another queue, which it may do once
+	done     chan struct{} // closed without outcomes if the call should move
 }
 
 // scriptJob is a transaction with scripts. It is small, because every connection can have maxBatchTransactions waiting.
@@ -79,23 +81,27 @@ func errTooManyScripts() error { return fairqueue.ErrOverloaded("scripts") }
 func (k *authenticatedApp) runScripts(
 	ctx context.Context, e commandEncoder, pipeline []contract.Transaction,
 ) []fsm.TxOutcome {
-	call := &scriptCall{ctx: ctx, encoder: e, done: make(chan struct{})}
+	call := &scriptCall{ctx: ctx, encoder: e}
 	for i := range min(len(pipeline), maxBatchTransactions) {
 		if !hasScript(pipeline[i]) {
 			break
 		}
 		call.pending = append(call.pending, &scriptJob{call: call, tx: &pipeline[i]})
 	}
-	if !k.enqueueScripts(ctx, k.service.contendedKeys.queueOf(k.hash, pipeline[0]), call) {
-		return failedOutcomes(errTooManyScripts(), 1)
+	for ; len(call.outcomes) == 0; call.hasMoved = true {
+		call.queue = k.service.contendedKeys.queueOf(k.hash, pipeline[0])
+		call.done = make(chan struct{})
+		if !k.enqueueScripts(call) {
+			return failedOutcomes(errTooManyScripts(), 1)
+		}
+		<-call.done
 	}
-	<-call.done
 	return call.outcomes
 }
 
 // enqueueScripts returns false if the call cannot expect its turn in time.
-func (k *authenticatedApp) enqueueScripts(ctx context.Context, name scriptQueueName, call *scriptCall) bool {
-	all, flow := &k.service.scriptQueues, []struct{}{{}}
+func (k *authenticatedApp) enqueueScripts(call *scriptCall) bool {
+	all, name, flow := &k.service.scriptQueues, call.queue, []struct{}{{}}
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	queue := all.byName[name]
@@ -104,7 +110,7 @@ func (k *authenticatedApp) enqueueScripts(ctx context.Context, name scriptQueueN
 		all.byName[name] = queue
 		go k.drainScriptQueue(name)
 	}
-	if !queue.Admits(ctx, flow, scriptCallCost) {
+	if !queue.Admits(call.ctx, flow, scriptCallCost) {
 		return false
 	}
 	queue.Push(flow, scriptCallCost, call)
@@ -114,9 +120,10 @@ func (k *authenticatedApp) enqueueScripts(ctx context.Context, name scriptQueueN
 // drainScriptQueue runs the jobs of a queue until it is empty.
 func (k *authenticatedApp) drainScriptQueue(name scriptQueueName) {
 	for jobs := k.nextScriptJobs(name); len(jobs) > 0; {
-		release, err := k.admitAttempt(jobs[0].call.ctx)
+		release, err := k.admitAttempt(jobs[0])
 		if err != nil {
-			k.service.scriptQueues.rejectFirstCall(name, err)
+			jobs[0].reject(err)
+			k.service.scriptQueues.removeFirstCall(name)
 			jobs = k.nextScriptJobs(name)
 			continue
 		}
@@ -147,10 +154,27 @@ func (k *authenticatedApp) attemptScriptJobs(name scriptQueueName) []*scriptJob 
 	return jobs
 }
 
-// nextScriptJobs returns the jobs for a queue's next batch. If there are none, the queue no longer exists.
+// nextScriptJobs returns the jobs for a queue's next batch, after it has removed the leading calls that are late or
+// should move. If there are no jobs, the queue no longer exists.
 func (k *authenticatedApp) nextScriptJobs(name scriptQueueName) []*scriptJob {
-	k.service.scriptQueues.rejectLateCalls(name, k.service.isTooLateForBatch)
-	return k.service.scriptQueues.leadingJobs(name)
+	all := &k.service.scriptQueues
+	for {
+		jobs := all.leadingJobs(name)
+		switch {
+		case len(jobs) == 0:
+			return nil
+		case k.service.isTooLateForBatch(jobs[0].call.ctx):
+			jobs[0].reject(errTooManyScripts())
+		case !k.shouldMove(jobs[0]):
+			return jobs
+		}
+		all.removeFirstCall(name)
+	}
+}
+
+// shouldMove reports whether a job belongs into the queue of a key that has become contended since its arrival.
+func (k *authenticatedApp) shouldMove(job *scriptJob) bool {
+	return !job.call.hasMoved && job.err == nil && k.service.contendedKeys.hasBetterQueue(job.call.queue, *job.tx)
 }
 
 // finish records the outcome of a job, which must be the first pending one of its call.
@@ -162,31 +186,18 @@ func (job *scriptJob) finish(out fsm.TxOutcome) {
 	job.call.pending = job.call.pending[1:]
 }
 
-// rejectLateCalls ends the leading calls of a queue that are late.
-func (q *scriptQueues) rejectLateCalls(name scriptQueueName, isLate func(context.Context) bool) {
+// reject finishes a job with the error of its latest run, or else with err.
+func (job *scriptJob) reject(err error) { job.finish(failedOutcomes(cmp.Or(job.err, err), 1)[0]) }
+
+// removeFirstCall ends the first call of a queue, which must have one. The call does not count as served, or the queue
+// would take its rejections for its rate, and admit more calls that become late.
+func (q *scriptQueues) removeFirstCall(name scriptQueueName) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	queue := q.byName[name]
-	for queue.Len() > 0 && isLate(queue.Next().Value.ctx) {
-		rejectNextCall(queue, errTooManyScripts())
-	}
-}
-
-// rejectFirstCall ends the first call of a queue, which must have one.
-func (q *scriptQueues) rejectFirstCall(name scriptQueueName, err error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	rejectNextCall(q.byName[name], err)
-}
-
-// rejectNextCall fails a call's next job with err, or with the error of its latest run. The call does not count as
-// served, or the queue would take its rejections for its rate, and admit more calls that become late.
-func rejectNextCall(queue *scriptQueue, err error) {
-	next := queue.Next()
-	job := next.Value.pending[0]
-	job.finish(failedOutcomes(cmp.Or(job.err, err), 1)[0])
-	queue.Remove(next)
-	close(next.Value.done)
+	first := queue.Next()
+	queue.Remove(first)
+	close(first.Value.done)
 }
 
 // leadingJobs returns the jobs for the next batch. If there are none, it deletes the queue.
@@ -263,12 +274,26 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 	if reserved.ticket == 0 {
 		return outcomes, 0
 	}
-	resolved := k.service.contendedKeys.add(k.hash, *jobs[len(outcomes)].tx)
-	defer resolved()
-	if err := k.awaitTurn(ctx, reserved); err != nil {
-		return append(outcomes, failedOutcomes(err, 1)...), 0
+	ticket, err = k.awaitRetry(ctx, jobs[len(outcomes)], reserved)
+	if err != nil {
+		outcomes = append(outcomes, failedOutcomes(err, 1)...)
 	}
-	return outcomes, reserved.ticket
+	return outcomes, ticket
+}
+
+// awaitRetry waits for the turn of a job that has conflicted. It returns ticket 0 if it has abandoned r instead: after
+// an error, or because the job should move.
+func (k *authenticatedApp) awaitRetry(ctx context.Context, job *scriptJob, r reservation) (ticket uint64, err error) {
+	resolved := k.service.contendedKeys.add(k.hash, *job.tx)
+	defer resolved()
+	if k.shouldMove(job) {
+		k.abandonReservation(r.ticket)
+		return 0, nil
+	}
+	if err := k.awaitTurn(ctx, r); err != nil {
+		return 0, err
+	}
+	return r.ticket, nil
 }
 
 // isTooLateToStart reports whether less than a fifth of a request's time is left, which by default is one script's

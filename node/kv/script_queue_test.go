@@ -117,6 +117,43 @@ func TestScripts_ShareCommitsByContendedKey(t *testing.T) {
 	})
 }
 
+// All scripts are in the queues of their first keys before any of them conflicts.
+func TestScripts_BurstMovesToContendedKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const script, clients = "eval return(redis.call('incr',KEYS[2])) 2 client%d total", 100
+		s, k := newServerWithApplication(t)
+		s.Log.SetCommitTime(time.Millisecond)
+		before := s.Log.ReadIndexes()
+		incrementTotal(t, k, script, clients, 1)
+		if got := s.Log.ReadIndexes() - before; got > clients*3/2 {
+			t.Errorf("got %d batches for %d scripts, want the first attempts and a few retries", got, clients)
+		}
+	})
+}
+
+// The second wave of conflicting scripts takes all their slots, and waits for further ones.
+func TestScripts_ConflictsHoldUpNoOtherScript(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const script, clients = "eval return(redis.call('incr','total')) 1 client%d", 80
+		s, k := newServerWithApplication(t)
+		s.Log.SetCommitTime(time.Millisecond)
+		other := kv.NewConnection(k)
+		var calls sync.WaitGroup
+		calls.Go(func() {
+			time.Sleep(3 * clients * time.Millisecond)
+			before := s.Log.AppliedIndex()
+			got := execCommands(t.Context(), other, "eval return(redis.call('incr',KEYS[1])) 1 other")
+			if entries := s.Log.AppliedIndex() - before; got.Err != nil || entries > 10 {
+				t.Errorf("got %v after %d entries, want success after at most 10", got.Err, entries)
+			}
+		})
+		incrementTotal(t, k, script, clients, 3)
+		calls.Wait()
+	})
+}
+
 // incrementTotal runs concurrent clients, which repeat a script that returns an incremented counter. format takes the
 // client's number.
 func incrementTotal(t *testing.T, k contract.Keyspace, format string, clients, rounds int) {
