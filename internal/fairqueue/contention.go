@@ -38,8 +38,8 @@ type contention struct {
 // processContention is shared by all nodes of a process, as Go's scheduler is.
 var processContention contention
 
-// FloodReduction returns the part of their time slices that the longest backlogs of this process currently give up, from
-// 0 to 1. It is safe for concurrent use.
+// FloodReduction returns the part of their time slices that the longest backlogs of this process currently give up,
+// from 0 to 1. It is safe for concurrent use.
 func FloodReduction() float64 { return float64(processContention.reductionOf(floodBacklog)) }
 
 // observeDelay takes the time for which a slot was held up, and the number of its flow's waiting requests.

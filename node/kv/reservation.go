@@ -32,13 +32,13 @@ func (k *authenticatedApp) awaitTurn(ctx context.Context, r reservation) error {
 	return errTooManyScripts()
 }
 
-// Scripts that conflict with each other commit one by one, and each retry waits in the same queues as the first attempts
-// of further scripts. With a second of backlog, only a few would commit each second. So while many transactions wait
-// for a retry, further scripts wait before their first attempt.
+// Scripts that conflict with each other commit one by one, and each retry waits in the same queues as the first
+// attempts of further scripts. With a second of backlog, only a few would commit each second. So while many
+// transactions wait for a retry, further scripts wait before their first attempt.
 const (
 	// manyReservations of one application limit its attempts. One node's attempts must be able to reach this number.
 	manyReservations = maxContendedAttempts / 2
-	// maxContendedAttempts is for each script at a node. Those of seven nodes fit into an application's 256 reservations.
+	// maxContendedAttempts is for each script at a node. Those of seven nodes fit into the 256 reservations.
 	maxContendedAttempts = 32
 )
 

@@ -130,7 +130,7 @@ func (t *Table) reserve(a *Application, keys keySet, ticket uint64) uint64 {
 
 // Reservations returns the number of transactions that have reserved keys for their retry. It includes expired
 // reservations until they are removed.
-func (a *Application) Reservations() int { return int(a.databases[reservationDatabase].Len) }
+func (a *Application) Reservations() int { return a.databases[reservationDatabase].Len }
 
 // IsTicketBlocked reports whether the reservation with this ticket must still wait for an earlier one.
 func (t *Table) IsTicketBlocked(a *Application, ticket uint64) bool {
