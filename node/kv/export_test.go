@@ -110,6 +110,28 @@ func BlockInWaitsForReservations(k contract.Keyspace) {
 	s.log = pollingLog{s.log}
 }
 
+// MarkContended makes a key of k's application contended for good.
+func MarkContended(k contract.Keyspace, name string) {
+	c := k.(*connKeyspace)
+	contended := c.service.contendedKeys
+	contended.add(scriptQueueName{c.hash, contended.appendKey(nil, name)[0]}, nil)
+}
+
+// HoldScriptSlots takes all slots in which k's application runs scripts. releaseOne frees one of them.
+func HoldScriptSlots(t *testing.T, k contract.Keyspace) (releaseOne func()) {
+	c := k.(*connKeyspace)
+	done, cancel := context.WithCancel(t.Context())
+	cancel()
+	for {
+		release, err := c.service.scriptQueues.slots.Acquire(done, c.name)
+		if err != nil {
+			return releaseOne
+		}
+		t.Cleanup(release)
+		releaseOne = release
+	}
+}
+
 // NewConnection returns the keyspace of another connection of k's application.
 func NewConnection(k contract.Keyspace) contract.Keyspace {
 	return &connKeyspace{authenticatedApp: k.(*connKeyspace).authenticatedApp}

@@ -38,6 +38,9 @@ type scriptExecution struct {
 	replies []keyspace.Reply // valid once the transaction has committed
 	work    keyspace.Work    // of its commands, without the Lua code
 	err     error            // rejects the whole transaction
+
+	keys            scriptKeys // that its commands have named
+	hasWriteCommand bool
 }
 
 func (r *scriptExecution) executeSpeculatively(ctx context.Context, t contract.Transaction) (tx *fsmpb.Transaction) {
@@ -97,12 +100,27 @@ func (r *scriptExecution) runDataCommand(
 	}
 	if r.err == nil {
 		op.InScript = true
+		r.recordAccess(c)
 		reply, r.err = run(op)
 	}
 	if r.err != nil {
 		return keyspace.ErrorReply(r.err)
 	}
 	return reply
+}
+
+// recordAccess takes a known command. It ignores those for the script cache, which all scripts use.
+func (r *scriptExecution) recordAccess(c contract.Command) {
+	if c.DB >= keyspace.Databases {
+		return
+	}
+	command := keyspace.Lookup(c.Name)
+	for _, i := range command.KeyIndexes(c.Args) {
+		r.keys = r.service.contendedKeys.appendKey(r.keys, c.Args[i])
+	}
+	if command.Flags&keyspace.Write != 0 {
+		r.hasWriteCommand = true
+	}
 }
 
 // time returns the transaction's time in Unix microseconds.

@@ -49,7 +49,7 @@ type scriptQueues struct {
 // scriptQueueName identifies a script queue.
 type scriptQueueName struct {
 	applicationKey session.KeyHash
-	key            string // see contendedKeys.queueOf
+	key            scriptKey // 0 for scripts that declare none
 }
 
 // scriptQueue holds the unfinished calls for one key. It has a single flow.
@@ -61,9 +61,9 @@ type scriptCall struct {
 	encoder  commandEncoder
 	pending  []*scriptJob
 	outcomes []fsm.TxOutcome
-	queue    scriptQueueName
-	hasMoved bool          // from another queue, which it may do once
-	done     chan struct{} // closed without outcomes if the call should move
+	queue    scriptQueueName // in which it waits, or to which it moves
+	hasMoved bool            // from another queue, which it may do once
+	done     chan struct{}   // closed without outcomes if the call should move
 }
 
 // scriptJob is a transaction with scripts. It is small, because every connection can have maxBatchTransactions waiting.
@@ -72,6 +72,7 @@ type scriptJob struct {
 	tx      *contract.Transaction
 	replies []keyspace.Reply // of its latest run
 	err     error            // likewise
+	keys    scriptKeys       // that this run has accessed
 }
 
 func errTooManyScripts() error { return fairqueue.ErrOverloaded("scripts") }
@@ -88,8 +89,8 @@ func (k *authenticatedApp) runScripts(
 		}
 		call.pending = append(call.pending, &scriptJob{call: call, tx: &pipeline[i]})
 	}
+	call.queue = k.firstQueueOf(pipeline[0])
 	for ; len(call.outcomes) == 0; call.hasMoved = true {
-		call.queue = k.service.contendedKeys.queueOf(k.hash, pipeline[0])
 		call.done = make(chan struct{})
 		if !k.enqueueScripts(call) {
 			return failedOutcomes(errTooManyScripts(), 1)
@@ -97,6 +98,15 @@ func (k *authenticatedApp) runScripts(
 		<-call.done
 	}
 	return call.outcomes
+}
+
+// firstQueueOf returns the queue of the most contended key that t declares, and otherwise of its first.
+func (k *authenticatedApp) firstQueueOf(t contract.Transaction) scriptQueueName {
+	queue, keys := scriptQueueName{applicationKey: k.hash}, k.service.contendedKeys.declaredBy(t)
+	if len(keys) > 0 {
+		queue.key = keys[0]
+	}
+	return k.service.contendedKeys.bestQueue(queue, keys)
 }
 
 // enqueueScripts returns false if the call cannot expect its turn in time.
@@ -158,23 +168,43 @@ func (k *authenticatedApp) attemptScriptJobs(name scriptQueueName) []*scriptJob 
 // should move. If there are no jobs, the queue no longer exists.
 func (k *authenticatedApp) nextScriptJobs(name scriptQueueName) []*scriptJob {
 	all := &k.service.scriptQueues
+	target := name
 	for {
 		jobs := all.leadingJobs(name)
-		switch {
-		case len(jobs) == 0:
+		if len(jobs) == 0 {
 			return nil
-		case k.service.isTooLateForBatch(jobs[0].call.ctx):
-			jobs[0].reject(errTooManyScripts())
-		case !k.shouldMove(jobs[0]):
+		}
+		first := jobs[0]
+		if target == name { // the further calls follow, or each would need a read index and a run to find its keys
+			target = k.bestQueueOf(first)
+		}
+		switch {
+		case k.service.isTooLateForBatch(first.call.ctx):
+			first.reject(errTooManyScripts())
+		case target == name || !first.mayMove():
 			return jobs
 		}
+		first.call.queue = target
 		all.removeFirstCall(name)
 	}
 }
 
-// shouldMove reports whether a job belongs into the queue of a key that has become contended since its arrival.
+func (job *scriptJob) mayMove() bool { return !job.call.hasMoved && job.err == nil }
+
+// bestQueueOf returns the queue in which a job should wait. Until it has run, only its declared keys are known.
+func (k *authenticatedApp) bestQueueOf(job *scriptJob) scriptQueueName {
+	if !job.mayMove() {
+		return job.call.queue
+	}
+	keys := job.keys
+	if keys == nil {
+		keys = k.service.contendedKeys.declaredBy(*job.tx)
+	}
+	return k.service.contendedKeys.bestQueue(job.call.queue, keys)
+}
+
 func (k *authenticatedApp) shouldMove(job *scriptJob) bool {
-	return !job.call.hasMoved && job.err == nil && k.service.contendedKeys.hasBetterQueue(job.call.queue, *job.tx)
+	return k.bestQueueOf(job) != job.call.queue
 }
 
 // finish records the outcome of a job, which must be the first pending one of its call.
@@ -241,7 +271,7 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
-	release, err := k.service.scriptQueues.slots.Acquire(jobs[0].call.ctx, k.name)
+	release, err := k.acquireScriptSlot(jobs[0].call)
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
@@ -281,10 +311,20 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 	return outcomes, ticket
 }
 
+// acquireScriptSlot lets the queues of contended keys take turns with all others. A backlog of first attempts would
+// otherwise hold up the one queue to which these move.
+func (k *authenticatedApp) acquireScriptSlot(call *scriptCall) (release func(), err error) {
+	member := "uncontended"
+	if call.hasMoved || k.service.contendedKeys.isContended(call.queue) {
+		member = "contended"
+	}
+	return k.service.scriptQueues.slots.AcquireAsMember(call.ctx, k.name, member)
+}
+
 // awaitRetry waits for the turn of a job that has conflicted. It returns ticket 0 if it has abandoned r instead: after
 // an error, or because the job should move.
 func (k *authenticatedApp) awaitRetry(ctx context.Context, job *scriptJob, r reservation) (ticket uint64, err error) {
-	resolved := k.service.contendedKeys.add(k.hash, *job.tx)
+	resolved := k.service.contendedKeys.add(job.call.queue, job.keys)
 	defer resolved()
 	if k.shouldMove(job) {
 		k.abandonReservation(r.ticket)
@@ -315,7 +355,8 @@ func hasLessTimeThan(ctx context.Context, d time.Duration) bool {
 
 // executeScriptsSpeculatively runs the jobs' scripts on one draft and returns the transactions to commit and their
 // size. It stops at the first job that fails, because that job's partial writes remain in the draft. It also stops
-// after draftTime, and when one log command could not take another transaction.
+// after draftTime, and when one log command could not take another transaction. It returns none if the first job writes,
+// and turns out to belong into another queue.
 func (k *authenticatedApp) executeScriptsSpeculatively(
 	jobs []*scriptJob, nowMS int64, draftTime time.Duration,
 ) (batch []*fsmpb.Transaction, bytes int) {
@@ -330,8 +371,11 @@ func (k *authenticatedApp) executeScriptsSpeculatively(
 		run := scriptExecution{commandEncoder: job.call.encoder, draft: draft, clock: &k.service.scriptClock}
 		run.decoder.hasProcessor = true
 		tx := run.executeSpeculatively(job.call.ctx, *job.tx)
-		job.replies, job.err = run.replies, run.err
+		job.replies, job.keys, job.err = run.replies, run.keys, run.err
 		if job.err != nil {
+			break
+		}
+		if len(batch) == 0 && run.hasWriteCommand && k.shouldMove(job) {
 			break
 		}
 		batch = append(batch, tx)

@@ -2,6 +2,7 @@ package kv_test
 
 import (
 	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -88,11 +89,14 @@ func TestScriptQueue_RecoversFromBurst(t *testing.T) {
 	})
 }
 
-// The scripts wait in different queues, and commit one by one. There are more of them than reservations.
+// scanningScript conflicts with all its other calls, but has no key in common with them. So these commit one by one.
+const scanningScript = "eval return(redis.call('set',KEYS[1]..redis.call('dbsize'),1)and(redis.call('dbsize'))) 1 c%d:"
+
+// There are more scripts than reservations.
 func TestScripts_ConflictsCostFewEntriesEach(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const script, clients = "eval return(redis.call('incr','total')) 1 client%d", 400
+		const script, clients = scanningScript, 400
 		s, k := newServerWithApplication(t)
 		s.Log.SetCommitTime(time.Millisecond)
 		before := s.Log.AppliedIndex()
@@ -105,15 +109,87 @@ func TestScripts_ConflictsCostFewEntriesEach(t *testing.T) {
 
 func TestScripts_ShareCommitsByContendedKey(t *testing.T) {
 	t.Parallel()
+	for name, script := range map[string]string{
+		"declared":          "eval return(redis.call('incr',KEYS[2])) 2 client%d total",
+		"undeclared":        "eval return(redis.call('incr','total')) 1 client%d",
+		"different scripts": "eval return(redis.call('incr','total'))--%d 1 client%[1]d",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				const clients, rounds = 20, 20
+				s, k := newServerWithApplication(t)
+				s.Log.SetCommitTime(time.Millisecond)
+				before := s.Log.AppliedIndex()
+				incrementTotal(t, k, script, clients, rounds)
+				if got := s.Log.AppliedIndex() - before; got > clients*rounds/2 {
+					t.Errorf("got %d entries for %d scripts, want at most half as many", got, clients*rounds)
+				}
+			})
+		})
+	}
+}
+
+// The calls wait behind the commit of the first. Only one of them needs to run to find the contended key.
+func TestScripts_QueueMovesAsWhole(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const script, clients, rounds = "eval return(redis.call('incr',KEYS[2])) 2 client%d total", 20, 20
+		const script, clients = "eval return(redis.call('incr','total')) 1 tenant", 50
 		s, k := newServerWithApplication(t)
-		s.Log.SetCommitTime(time.Millisecond)
-		before := s.Log.AppliedIndex()
-		incrementTotal(t, k, script, clients, rounds)
-		if got := s.Log.AppliedIndex() - before; got > clients*rounds/2 {
-			t.Errorf("got %d entries for %d scripts, want at most half as many", got, clients*rounds)
+		s.Log.SetCommitTime(time.Second)
+		kv.BlockInWaitsForReservations(k)
+		before := s.Log.ReadIndexes()
+		var calls sync.WaitGroup
+		start := func(script string) {
+			calls.Go(func() {
+				if err := execCommands(t.Context(), kv.NewConnection(k), script).Err; err != nil {
+					t.Error(err)
+				}
+			})
 		}
+		start("eval return(redis.call('incr','tenant')) 1 tenant")
+		synctest.Wait()
+		kv.MarkContended(k, "total")
+		for range clients {
+			start(script)
+		}
+		calls.Wait()
+		if got := s.Log.ReadIndexes() - before; got > 5 {
+			t.Errorf("got %d batches for %d scripts, want at most 5", got, clients)
+		}
+	})
+}
+
+// The times of a node's scripts increase, and thus show the order of their runs.
+func TestScripts_ContendedQueuePassesBacklog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const script, backlog = "eval return(redis.call('time')[2]+0) 1 ", 50
+		_, k := newServerWithApplication(t)
+		run := func(key string) int64 {
+			got := execCommands(t.Context(), kv.NewConnection(k), script+key)
+			if got.Err != nil {
+				t.Error(got.Err)
+				return 0
+			}
+			return got.Replies[0].Int
+		}
+		beginMicros := run("first")
+		kv.MarkContended(k, "total")
+		releaseOne := kv.HoldScriptSlots(t, k)
+		var calls sync.WaitGroup
+		for i := range backlog {
+			calls.Go(func() { run(strconv.Itoa(i)) })
+		}
+		synctest.Wait()
+		calls.Go(func() {
+			if place := run("total") - beginMicros; place < 1 || place > 2 {
+				t.Errorf("got the place %d behind %d scripts, want the first or second", place, backlog)
+			}
+		})
+		synctest.Wait()
+		releaseOne()
+		calls.Wait()
 	})
 }
 
@@ -136,7 +212,7 @@ func TestScripts_BurstMovesToContendedKey(t *testing.T) {
 func TestScripts_ConflictsHoldUpNoOtherScript(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const script, clients = "eval return(redis.call('incr','total')) 1 client%d", 80
+		const script, clients = scanningScript, 80
 		s, k := newServerWithApplication(t)
 		s.Log.SetCommitTime(time.Millisecond)
 		other := kv.NewConnection(k)
@@ -144,7 +220,7 @@ func TestScripts_ConflictsHoldUpNoOtherScript(t *testing.T) {
 		calls.Go(func() {
 			time.Sleep(3 * clients * time.Millisecond)
 			before := s.Log.AppliedIndex()
-			got := execCommands(t.Context(), other, "eval return(redis.call('incr',KEYS[1])) 1 other")
+			got := execCommands(t.Context(), other, "eval return(redis.call('exists',KEYS[1])) 1 other")
 			if entries := s.Log.AppliedIndex() - before; got.Err != nil || entries > 10 {
 				t.Errorf("got %v after %d entries, want success after at most 10", got.Err, entries)
 			}
