@@ -2,13 +2,12 @@ package keyspace
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
-	"hash/fnv"
 	"iter"
 	"slices"
 	"strings"
 	"unsafe"
+
+	"github.com/dchest/siphash"
 )
 
 // maxSmall is the largest dict that keeps insertion order. It is the default of hash-max-listpack-entries and
@@ -26,21 +25,12 @@ type dictEntry[V any] struct {
 	name  string
 }
 
-// maxShortNameBytes is the longest name whose comparison takes only a small multiple of linearStepCost.
-const maxShortNameBytes = 64
-
-// hashName returns 53 bits, since JavaScript and Lua clients keep cursors in doubles. The hash needs no secret seed:
-// collisions do not slow down a sorted tree. But a small dict compares a name with every colliding one, and a client
-// can construct any number of FNV collisions. So long names have a cryptographic hash.
+// hashName returns 53 bits, since JavaScript and Lua clients keep cursors in doubles. The hash needs no secret key:
+// collisions do not slow down a sorted tree. But a small dict compares a name with every colliding one, so a client
+// must not be able to construct many, as it can for FNV or xxHash. The state of SipHash is too wide for that.
 func hashName(name string) uint64 {
 	const mask = 1<<53 - 1
-	if len(name) > maxShortNameBytes {
-		sum := sha256.Sum256(unsafe.Slice(unsafe.StringData(name), len(name))) // a conversion would copy it
-		return binary.BigEndian.Uint64(sum[:]) & mask
-	}
-	h := fnv.New64a()
-	h.Write([]byte(name))
-	return h.Sum64() & mask
+	return siphash.Hash(0, 0, unsafe.Slice(unsafe.StringData(name), len(name))) & mask // a conversion would copy it
 }
 
 func (e dictEntry[V]) compare(other dictEntry[V]) int {

@@ -4,17 +4,19 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/packed"
 )
 
-// An FNV collision survives any common suffix.
-func TestHashName_CollisionsDoNotExtendToLongNames(t *testing.T) {
+// The prefixes collide under FNV-1a. A hash whose state is no wider than its result keeps such a collision under any
+// common suffix, so that a few of them combine to hundreds.
+func TestHashName_SeparatesCollisionsOfFNV(t *testing.T) {
 	t.Parallel()
 	const a, b = "\x5c\x74\x7f\x41\xf5\x31\x00\x69", "\xb3\x36\xca\xc9\x7b\x2f\x00\xf9"
-	collides := map[int]bool{maxShortNameBytes: true, maxShortNameBytes + 1: false, 1 << 16: false}
-	for length, wantCollision := range collides {
+	for _, length := range []int{len(a), packed.MaxInlineBytes, 1 << 16} {
 		suffix := strings.Repeat("x", length-len(a))
-		if got := hashName(a+suffix) == hashName(b+suffix); got != wantCollision {
-			t.Errorf("names of %d bytes: got a collision: %v, want %v", length, got, wantCollision)
+		if hashName(a+suffix) == hashName(b+suffix) {
+			t.Errorf("names of %d bytes: got a collision", length)
 		}
 	}
 }
@@ -36,7 +38,7 @@ func fullSmallDict(hash func(name string) uint64) dict[float64] {
 	return dict[float64]{newTree(entries)}
 }
 
-func paddedName(i int) string { return fmt.Sprintf("%0*d", maxShortNameBytes-1, i) }
+func paddedName(i int) string { return fmt.Sprintf("%0*d", packed.MaxInlineBytes-1, i) }
 
 // collidingWith returns a hash function under which all names collide with one.
 func collidingWith(name string) func(string) uint64 {
@@ -57,13 +59,9 @@ func TestDict_FindsNameAmongCollisions(t *testing.T) {
 // charges; the costs assume a nanosecond.
 func BenchmarkDictFind(b *testing.B) {
 	missing := paddedName(maxSmall)
-	for name, hash := range map[string]func(string) uint64{"distinct": hashName, "colliding": collidingWith(missing)} {
-		b.Run(name, func(b *testing.B) {
-			d := fullSmallDict(hash)
-			for b.Loop() {
-				d.find(missing)
-			}
-			b.ReportMetric(float64(b.Elapsed())/float64(b.N)/float64(d.findCost(missing)), "ns/unit")
-		})
+	d := fullSmallDict(hashName)
+	for b.Loop() {
+		d.find(missing)
 	}
+	b.ReportMetric(float64(b.Elapsed())/float64(b.N)/float64(d.findCost(missing)), "ns/unit")
 }
