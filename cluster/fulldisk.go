@@ -15,7 +15,8 @@ import (
 // spacePollInterval is how often a node measures its free space.
 const spacePollInterval = 100 * time.Millisecond
 
-// NearlyFullSnapshotBytes is the growth of the log after which a node with a nearly full disk tries to compact it.
+// NearlyFullSnapshotBytes, divided by the number of members, is the growth of the log after which a node with a nearly
+// full disk tries to compact it.
 const NearlyFullSnapshotBytes = storage.NearlyFullSnapshotBytes
 
 // NewestSnapshotIndex returns the index up to which this node can compact its log, or 0. It never blocks.

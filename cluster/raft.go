@@ -204,6 +204,7 @@ func (c *Cluster) snapshotLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		c.store.SnapshotTrigger().SetServers(len(c.raftServers()))
 		if !c.store.SnapshotTrigger().ShouldSnapshot() {
 			continue
 		}

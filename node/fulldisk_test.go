@@ -235,13 +235,60 @@ func TestFullDisk_SharesShrinkWithFreeSpace(t *testing.T) {
 		}
 	}
 
-	setFree(1024, 10, 2) // a share has 1 MiB
+	setFree(1024, 22, 2) // a share has 1 MiB
 	awaitRejection(flooder)
 	if err := publish(other, 1); err != nil {
 		t.Errorf("another application: %v", err)
 	}
 	setFree(1024, 4, 2)
 	awaitRejection(other)
+}
+
+// The free space does not change, as in a burst that is over before the next measurement.
+func TestFullDisk_SharesAtAllNodesFitTogether(t *testing.T) {
+	t.Parallel()
+	const nodes, ownReserveBytes, paddingBytes = 5, 4 << 20, 100_000
+	for _, sharedBytes := range []int{10 << 20, 300 << 10} {
+		var free atomic.Uint64
+		free.Store(1 << 30)
+		c := startCluster(t, nodes, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+		connect := c.application(t)
+		free.Store(uint64(ownReserveBytes + sharedBytes))
+		appended := 0
+		for i := range nodes {
+			conn := connect(i)
+			testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, conn, "incr", "probe") != nil })
+			if err := execOne(t, conn, "publish", "channel", "short"); err != nil {
+				t.Errorf("a short message at node %d: %v", i+1, err)
+			}
+			var err error
+			for err == nil && appended <= sharedBytes {
+				err = execOne(t, conn, "publish", "channel", strings.Repeat("x", paddingBytes))
+				if !errors.Is(err, contract.ErrNoSpace) {
+					appended += paddingBytes
+				}
+			}
+		}
+		if appended > sharedBytes/3 {
+			t.Errorf("one flow appended %d of %d bytes, want at most a third", appended, sharedBytes)
+		}
+	}
+}
+
+// With the least space in which a snapshot fits, a share is much smaller than its maximum.
+func TestFullDisk_ShareAtOneNodeCausesSnapshot(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	c := startCluster(t, 3, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+	conn := c.application(t)(0)
+	free.Store(66 << 20)
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, conn, "incr", "probe") != nil })
+	for range 50 { // together more than a share
+		testutil.Eventually(t, "a message", func() error {
+			return execOne(t, conn, "publish", "channel", strings.Repeat("x", 100_000))
+		})
+	}
 }
 
 func execOne(t testing.TB, conn contract.Keyspace, name string, args ...string) error {

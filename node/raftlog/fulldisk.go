@@ -94,29 +94,42 @@ func (l *Log) checkQuorumHasSpace() error {
 }
 
 const (
-	// maxReserveShareBytes is just enough to cause the next snapshot, and holds about 50,000 logouts.
+	// maxReserveShareBytes holds about 50,000 logouts.
 	maxReserveShareBytes = cluster.NearlyFullSnapshotBytes
 	// ownReserveBytes of the free space are left for the nodes' own entries.
 	ownReserveBytes = 4 << 20
-	// reserveSharePart of the other free space is a share. That is above the maximum while a snapshot can fit.
+	// reserveSharePart of the other free space is the share of a flow at all nodes together. While a snapshot can fit, its
+	// part at each node is enough to cause one.
 	reserveSharePart = 6
 )
 
 // reserveShareBytes returns what one flow may append through one node between two snapshots of the nearly full nodes. A
 // command takes more on disk than its size, and a caller has several flows at each node. So the share shrinks with the
-// measured free space, as in fairqueue.MayTakeSlot, and no number of flows can use that up.
+// measured free space, as in fairqueue.MayTakeSlot. A caller can use all its shares before the next measurement arrives,
+// so these must also fit together.
 func (l *Log) reserveShareBytes() int64 {
 	free := l.ownDisk().freeBytes
 	if decision := l.lastFullDisks.Load(); decision != nil {
 		free = decision.FreeBytes
 	}
 	shared := free - min(free, ownReserveBytes)
-	return int64(min(shared/reserveSharePart, maxReserveShareBytes))
+	nodes := uint64(max(1, len(l.cluster.Members())))
+	return int64(min(shared/reserveSharePart/nodes, maxReserveShareBytes))
+}
+
+// takeReserveShare charges a flow, unless it has used its share. Its last command may exceed the share, but not by more
+// than the share's own size.
+func (l *Log) takeReserveShare(f batching.Flow, bytes int64) bool {
+	share := l.reserveShareBytes()
+	if bytes > share && !f.IsCluster() {
+		return false
+	}
+	return l.reserveShares.Take(f, bytes, share)
 }
 
 // TakeShare implements core.Log. Flows have shares only while no quorum has disk space.
 func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
-	return l.checkQuorumHasSpace() == nil || l.reserveShares.Take(f, bytes, l.reserveShareBytes())
+	return l.checkQuorumHasSpace() == nil || l.takeReserveShare(f, bytes)
 }
 
 // submitToReserve is Submit while no quorum has disk space; full is the reason. It rejects commands that add data. The
@@ -126,8 +139,8 @@ func (l *Log) submitToReserve(ctx context.Context, c *fsmpb.Command, full error)
 		return nil, 0, errNoSpace("nothing new can be stored: %v; reads and deletions still work", full)
 	}
 	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
-	if !l.reserveShares.Take(flow, bytes, l.reserveShareBytes()) {
-		return nil, 0, errNoSpace("the caller's recent writes fill its share of the disks' reserve: %v", full)
+	if !l.takeReserveShare(flow, bytes) {
+		return nil, 0, errNoSpace("the caller's writes exceed its share of the disks' reserve: %v", full)
 	}
 	result, index, err := l.submit(ctx, c)
 	if err != nil && session.CodeOf(err) != session.CodeOutcomeUnknown {

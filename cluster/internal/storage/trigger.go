@@ -36,6 +36,7 @@ type SnapshotTrigger struct {
 	snapshotBytes uint64    // size of the latest snapshot
 	damaged       bool      // the latest snapshot, or an entry after it, cannot be read
 	tail          logTail
+	servers       uint64 // see SetServers; 0 = unknown
 }
 
 // logGrowth counts what has been appended to the log.
@@ -66,6 +67,14 @@ func (t *SnapshotTrigger) CountStateGrowth(bytes int64) {
 	t.since.stateBytes += bytes
 }
 
+// SetServers takes the number of servers in the cluster. On a nearly full disk, it divides NearlyFullSnapshotBytes: a
+// client of one server may be limited to that part of the log, and must still cause the next snapshot.
+func (t *SnapshotTrigger) SetServers(n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.servers = uint64(n)
+}
+
 // ShouldSnapshot reports whether the log since the latest snapshot has reached Config.SnapshotBytes or that snapshot's
 // size, whichever is larger. Snapshots thus never cost more writing than the log, however large the state.
 // Config.SnapshotCommands scales in the same proportion. It also reports true if the latest snapshot is damaged, if
@@ -74,7 +83,7 @@ func (t *SnapshotTrigger) CountStateGrowth(bytes int64) {
 func (t *SnapshotTrigger) ShouldSnapshot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.damaged || (t.space.nearlyFull.Load() && t.since.bytes >= NearlyFullSnapshotBytes) {
+	if t.damaged || (t.space.nearlyFull.Load() && t.since.bytes >= NearlyFullSnapshotBytes/max(1, t.servers)) {
 		return true
 	}
 	hasShrunk := uint64(max(0, -t.since.stateBytes)) >= max(t.maxBytes, t.snapshotBytes/2)
