@@ -291,6 +291,33 @@ func TestFullDisk_ShareAtOneNodeCausesSnapshot(t *testing.T) {
 	}
 }
 
+func TestFullDisk_UnknownKeysHaveSmallShare(t *testing.T) {
+	t.Parallel()
+	const sharedBytes, entryBytes = 300 << 10, 500 // the latter is about what one logout takes in BoltDB
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+	conn, known := c.application(t)(0), c.trustedLogin(c.service(0), 0, "")
+	free.Store(4<<20 + sharedBytes)
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, conn, "incr", "probe") != nil })
+	unknown, err := session.ParseKey(strings.Repeat("ab", 16))
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted := 0
+	for ; accepted*entryBytes < sharedBytes/6; accepted++ {
+		if _, err = c.nodes[0].Logout(t.Context(), with(unknown)); err != nil {
+			break
+		}
+	}
+	if accepted == 0 || !errors.Is(err, contract.ErrNoSpace) {
+		t.Errorf("got %v after %d logouts, want ErrNoSpace within a sixth of the space", err, accepted)
+	}
+	if _, err := c.nodes[0].Logout(t.Context(), with(known.Key)); err != nil {
+		t.Errorf("the logout of a session: %v", err)
+	}
+}
+
 func execOne(t testing.TB, conn contract.Keyspace, name string, args ...string) error {
 	return conn.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0].Err
 }

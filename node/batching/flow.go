@@ -60,6 +60,9 @@ func ClusterFlow() Flow { return Flow{Group: groupCluster} }
 // IsCluster reports whether f holds the writes of the nodes and of operators.
 func (f Flow) IsCluster() bool { return f.Group == groupCluster }
 
+// IsOfUnknownKeys reports whether f holds the logouts with keys that this node does not know.
+func (f Flow) IsOfUnknownKeys() bool { return f.Group == groupUnknownKeys }
+
 // ApplicationFlow returns the flow of an application's writes.
 func ApplicationFlow(name string) Flow {
 	return Flow{Group: "application " + name, Owner: fsm.KeyOwner{Name: name, IsApplication: true}}

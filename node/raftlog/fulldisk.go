@@ -101,6 +101,9 @@ const (
 	// reserveSharePart of the other free space is the share of a flow at all nodes together. While a snapshot can fit, its
 	// part at each node is enough to cause one.
 	reserveSharePart = 6
+	// unknownKeysPart of a share is for the logouts with unknown keys, which any client can send. Each can be an entry of
+	// its own, and then takes about a dozen times its size in BoltDB.
+	unknownKeysPart = 16
 )
 
 // reserveShareBytes returns what one flow may append through one node between two snapshots of the nearly full nodes. A
@@ -121,6 +124,9 @@ func (l *Log) reserveShareBytes() int64 {
 // than the share's own size.
 func (l *Log) takeReserveShare(f batching.Flow, bytes int64) bool {
 	share := l.reserveShareBytes()
+	if f.IsOfUnknownKeys() {
+		share /= unknownKeysPart
+	}
 	if bytes > share && !f.IsCluster() {
 		return false
 	}
