@@ -355,8 +355,8 @@ func hasLessTimeThan(ctx context.Context, d time.Duration) bool {
 
 // executeScriptsSpeculatively runs the jobs' scripts on one draft and returns the transactions to commit and their
 // size. It stops at the first job that fails, because that job's partial writes remain in the draft. It also stops
-// after draftTime, and when one log command could not take another transaction. It returns none if the first job writes,
-// and turns out to belong into another queue.
+// after draftTime, and when one log command could not take another transaction. It returns none if the first job
+// writes, and turns out to belong into another queue.
 func (k *authenticatedApp) executeScriptsSpeculatively(
 	jobs []*scriptJob, nowMS int64, draftTime time.Duration,
 ) (batch []*fsmpb.Transaction, bytes int) {

@@ -108,8 +108,8 @@ const (
 
 // reserveShareBytes returns what one flow may append through one node between two snapshots of the nearly full nodes. A
 // command takes more on disk than its size, and a caller has several flows at each node. So the share shrinks with the
-// measured free space, as in fairqueue.MayTakeSlot. A caller can use all its shares before the next measurement arrives,
-// so these must also fit together.
+// measured free space, as in fairqueue.MayTakeSlot. A caller can use all its shares before the next measurement
+// arrives, so these must also fit together.
 func (l *Log) reserveShareBytes() int64 {
 	free := l.ownDisk().freeBytes
 	if decision := l.lastFullDisks.Load(); decision != nil {
