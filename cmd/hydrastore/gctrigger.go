@@ -28,6 +28,7 @@ const (
 type gcTrigger struct {
 	afterBytes uint64      // of allocations since the last collection; 0 = the pacer starts all collections
 	last       allocations // at the first poll after the last collection
+	hasStarted bool        // a collection since that poll
 	// marksLongUntil is a number of collections. heapStats.liveScannedBytes falls as garbage accumulates, so a high value
 	// counts until the next cycle has ended.
 	marksLongUntil uint64
@@ -66,24 +67,45 @@ func (t *gcTrigger) nextPoll() <-chan time.Time {
 	return time.After(triggerPollInterval)
 }
 
-// collectIfDue blocks during the collection.
+// collectIfDue does not wait for runtime.GC, which ends by sweeping one span in each pass through the run queue. On a
+// busy node, that lasts until the pacer has started the next collection.
 func (t *gcTrigger) collectIfDue() {
-	now := readAllocations()
-	if now.collections != t.last.collections {
-		t.last = now
-	}
-	grown := now.bytes - t.last.bytes // the size of the heap would include unswept garbage
-	if t.afterBytes > 0 && grown >= t.afterBytes {
-		runtime.GC()
-		t.last = readAllocations()
+	if t.startsCollection(readAllocations()) {
+		go runtime.GC()
 	}
 }
 
+// startsCollection takes the result of a poll. It reports false during a collection, because runtime.GC would wait for
+// that, and add another.
+func (t *gcTrigger) startsCollection(now allocations) bool {
+	if now.collections != t.last.collections {
+		t.last = now
+		t.hasStarted = false
+	}
+	isRunning := t.hasStarted || now.pauses != t.last.pauses
+	grown := now.bytes - t.last.bytes // the size of the heap would include unswept garbage
+	if isRunning || t.afterBytes == 0 || grown < t.afterBytes {
+		return false
+	}
+	t.hasStarted = true
+	return true
+}
+
 // allocations holds counters since the start of the process.
-type allocations struct{ bytes, collections uint64 }
+type allocations struct {
+	bytes       uint64
+	collections uint64 // that have ended
+	pauses      uint64 // each collection begins and ends with one
+}
 
 func readAllocations() allocations {
-	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}, {Name: "/sched/pauses/total/gc:seconds"},
+	}
 	metrics.Read(samples)
-	return allocations{bytes: samples[0].Value.Uint64(), collections: samples[1].Value.Uint64()}
+	a := allocations{bytes: samples[0].Value.Uint64(), collections: samples[1].Value.Uint64()}
+	for _, count := range samples[2].Value.Float64Histogram().Counts {
+		a.pauses += count
+	}
+	return a
 }

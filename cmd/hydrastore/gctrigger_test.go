@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestGCTrigger_AddsRunwayIfMarkingIsLongAndMemoryIsFree(t *testing.T) {
@@ -62,18 +64,40 @@ func TestGCTrigger_DoesNotWakeIdleNode(t *testing.T) {
 	}
 }
 
+func TestGCTrigger_StartsOneCollectionAtATime(t *testing.T) {
+	t.Parallel()
+	trigger := gcTrigger{afterBytes: 100}
+	for _, poll := range []struct {
+		name string
+		now  allocations
+		want bool
+	}{
+		{"too few allocations", allocations{bytes: 99}, false},
+		{"enough allocations", allocations{bytes: 100}, true},
+		{"before its collection begins", allocations{bytes: 110}, false},
+		{"during its collection", allocations{bytes: 250, pauses: 1}, false},
+		{"after its collection", allocations{bytes: 300, pauses: 2, collections: 1}, false},
+		{"during the pacer's collection", allocations{bytes: 450, pauses: 3, collections: 1}, false},
+		{"after the pacer's collection", allocations{bytes: 500, pauses: 4, collections: 2}, false},
+		{"enough allocations again", allocations{bytes: 600, pauses: 4, collections: 2}, true},
+	} {
+		if got := trigger.startsCollection(poll.now); got != poll.want {
+			t.Errorf("%s: got %t, want %t", poll.name, got, poll.want)
+		}
+	}
+}
+
 // It is not parallel, because it turns the pacer off.
 func TestGCTrigger_CollectsAfterItsAllocations(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	runtime.GC()
 	trigger := gcTrigger{afterBytes: 32 << 20}
 	trigger.collectIfDue()
-	before := readAllocations().collections
-	for i, want := range []uint64{0, 1, 1, 2} {
-		runtime.KeepAlive(make([]byte, 19<<20))
-		trigger.collectIfDue()
-		if got := readAllocations().collections - before; got != want {
-			t.Errorf("after %d allocations: got %d collections, want %d", i+1, got, want)
-		}
-	}
+	before := readAllocations()
+	runtime.KeepAlive(make([]byte, trigger.afterBytes))
+	trigger.collectIfDue()
+	testutil.Eventually(t, "a collection with its two pauses", func() bool {
+		now := readAllocations()
+		return now.collections == before.collections+1 && now.pauses >= before.pauses+2
+	})
 }

@@ -114,6 +114,9 @@ type heapTracker struct {
 	peakBytes     uint64        // of the live heap, since memory was last released
 	gcTime        time.Duration // at the last poll
 	busyPollsLeft int
+	// busyScannedBytes is the highest heapStats.liveScannedBytes of the busy period, or 0. Unswept garbage hides that
+	// figure for most of a busy node's cycle.
+	busyScannedBytes uint64
 }
 
 // observe takes the result of a poll. It returns the GOGC value to use, and whether the live heap has shrunk by a
@@ -129,21 +132,23 @@ func (h *heapTracker) observe(s heapStats) (gcPercent int, shrunk bool) {
 		h.busyPollsLeft = busyPolls
 	}
 	h.gcTime = s.gcTime
-	return s.gcPercent(h.busyPollsLeft > 0), shrunk
+	h.busyScannedBytes = max(h.busyScannedBytes, s.liveScannedBytes())
+	if h.busyPollsLeft == 0 {
+		h.busyScannedBytes = 0
+	}
+	return s.gcPercent(scannedGrowth * h.busyScannedBytes), shrunk
 }
 
 const wholePercent = 100
 
-func (s heapStats) gcPercent(isBusy bool) int {
+// gcPercent allows for the ordinary growth, and for as much of the additional one as the limits permit.
+func (s heapStats) gcPercent(additionalBytes uint64) int {
 	if s.liveBytes == 0 {
 		return wholePercent
 	}
 	growth := ordinaryGrowth(s.liveBytes)
-	if isBusy {
-		additional := scannedGrowth * s.liveScannedBytes()
-		most := min(ordinaryGrowth(s.limitBytes), s.limitBytes/busyLimitDivisor)
-		growth = max(growth, min(growth+additional, most))
-	}
+	most := min(ordinaryGrowth(s.limitBytes), s.limitBytes/busyLimitDivisor)
+	growth = max(growth, min(growth+additionalBytes, most))
 	return int(growth * wholePercent / s.liveBytes)
 }
 

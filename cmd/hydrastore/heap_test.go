@@ -58,6 +58,17 @@ func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 	}
 }
 
+func TestHeapTracker_KeepsHeadroomWhileGarbageHidesScannedBytes(t *testing.T) {
+	t.Parallel()
+	var h heapTracker
+	stats := heapStats{liveBytes: 128 << 20, scannedBytes: 64 << 20, limitBytes: 4096 << 20, gcTime: time.Second}
+	want, _ := h.observe(stats)
+	stats.objectBytes = 2 * stats.liveBytes
+	if got, _ := h.observe(stats); got != want {
+		t.Errorf("got GOGC %d, want %d as without the garbage", got, want)
+	}
+}
+
 func TestMemoryLimit_LeavesRoomForExecutable(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
 	original := debug.SetMemoryLimit(-1) // only reads it
