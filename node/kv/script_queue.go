@@ -168,39 +168,38 @@ func (k *authenticatedApp) attemptScriptJobs(name scriptQueueName) []*scriptJob 
 // should move. If there are no jobs, the queue no longer exists.
 func (k *authenticatedApp) nextScriptJobs(name scriptQueueName) []*scriptJob {
 	all := &k.service.scriptQueues
-	target := name
 	for {
 		jobs := all.leadingJobs(name)
 		if len(jobs) == 0 {
 			return nil
 		}
 		first := jobs[0]
-		if target == name { // the further calls follow, or each would need a read index and a run to find its keys
-			target = k.bestQueueOf(first)
-		}
-		switch {
+		switch target := k.bestQueueOf(first); {
 		case k.service.isTooLateForBatch(first.call.ctx):
 			first.reject(errTooManyScripts())
-		case target == name || !first.mayMove():
+		case target == name:
 			return jobs
+		default:
+			first.call.queue = target
 		}
-		first.call.queue = target
 		all.removeFirstCall(name)
 	}
 }
 
-func (job *scriptJob) mayMove() bool { return !job.call.hasMoved && job.err == nil }
+// shortQueueCalls is the length of the longest queue that calls leave because of an undeclared key. Each needs a read
+// index and a run of its own to find that key, whereas the calls of a longer queue share a commit where they are.
+const shortQueueCalls = 8
 
 // bestQueueOf returns the queue in which a job should wait. Until it has run, only its declared keys are known.
 func (k *authenticatedApp) bestQueueOf(job *scriptJob) scriptQueueName {
-	if !job.mayMove() {
-		return job.call.queue
+	current, contended := job.call.queue, k.service.contendedKeys
+	switch {
+	case job.call.hasMoved || job.err != nil:
+		return current
+	case job.keys != nil && k.service.scriptQueues.lengthOf(current) <= shortQueueCalls:
+		return contended.bestQueue(current, job.keys)
 	}
-	keys := job.keys
-	if keys == nil {
-		keys = k.service.contendedKeys.declaredBy(*job.tx)
-	}
-	return k.service.contendedKeys.bestQueue(job.call.queue, keys)
+	return contended.bestQueue(current, contended.declaredBy(*job.tx))
 }
 
 func (k *authenticatedApp) shouldMove(job *scriptJob) bool {
@@ -228,6 +227,13 @@ func (q *scriptQueues) removeFirstCall(name scriptQueueName) {
 	first := queue.Next()
 	queue.Remove(first)
 	close(first.Value.done)
+}
+
+// lengthOf returns the number of unfinished calls in a queue, which must exist.
+func (q *scriptQueues) lengthOf(name scriptQueueName) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.byName[name].Len()
 }
 
 // leadingJobs returns the jobs for the next batch. If there are none, it deletes the queue.

@@ -130,8 +130,8 @@ func TestScripts_ShareCommitsByContendedKey(t *testing.T) {
 	}
 }
 
-// The calls wait behind the commit of the first. Only one of them needs to run to find the contended key.
-func TestScripts_QueueMovesAsWhole(t *testing.T) {
+// The calls wait behind the commit of the first. Each would need a batch of its own to find the contended key.
+func TestScripts_LongQueueStaysTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const script, clients = "eval return(redis.call('incr','total')) 1 tenant", 50
@@ -157,6 +157,37 @@ func TestScripts_QueueMovesAsWhole(t *testing.T) {
 		if got := s.Log.ReadIndexes() - before; got > 5 {
 			t.Errorf("got %d batches for %d scripts, want at most 5", got, clients)
 		}
+	})
+}
+
+// The read waits behind a script that moves to a queue whose commit takes a second.
+func TestScripts_MoveAlone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, k := newServerWithApplication(t)
+		const read = "eval return(redis.call('exists',KEYS[1])) 1 tenant"
+		if err := execCommands(t.Context(), k, read).Err; err != nil { // stores the script
+			t.Fatal(err)
+		}
+		s.Log.SetCommitTime(time.Second)
+		kv.BlockInWaitsForReservations(k)
+		kv.MarkContended(k, "total")
+		releaseOne := kv.HoldScriptSlots(t, k)
+		var calls sync.WaitGroup
+		begin := time.Now()
+		for _, script := range []string{
+			"eval return(redis.call('incr',KEYS[1])) 1 total", "eval return(redis.call('incr','total')) 1 tenant", read,
+		} {
+			calls.Go(func() {
+				err := execCommands(t.Context(), kv.NewConnection(k), script).Err
+				if waited := time.Since(begin); err != nil || (waited > 0) != (script != read) {
+					t.Errorf("%s: got %v after %v, want success, and no wait for the read", script, err, waited)
+				}
+			})
+			synctest.Wait()
+		}
+		releaseOne()
+		calls.Wait()
 	})
 }
 
