@@ -13,6 +13,7 @@ package connlimit
 import (
 	"container/list"
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"sync"
@@ -160,6 +161,7 @@ type Conn struct {
 	hasRequests   atomic.Bool // BeginRequest has been called
 	owesResponse  atomic.Bool // between BeginRequest and the next write
 	expectsClient atomic.Bool // between ExpectClient and SetClient
+	hasLostRecord atomic.Bool // a write with Limits.TLS has failed
 
 	received  atomic.Int64 // bytes since the connection was last in use; see Limits.IdleBytes
 	unpaced   atomic.Int64 // bytes since its last turn; see Limits.PaceInput
@@ -453,8 +455,14 @@ func (c *Conn) Unpin() {
 	}
 }
 
-// Write implements net.Conn.
+var errLostRecord = errors.New("an earlier TLS record was not written")
+
+// Write implements net.Conn. With Limits.TLS, its first error is final: crypto/tls would otherwise send close_notify
+// after the lost record, wait up to 5 s for that, and the client would report a bad record MAC.
 func (c *Conn) Write(p []byte) (int, error) {
+	if c.hasLostRecord.Load() {
+		return 0, errLostRecord
+	}
 	c.awaitTurnForRejectedHeader()
 	if limit := c.limiter.limits.StalledWrite; limit > 0 {
 		c.stalledAt.Store(int64(time.Since(c.limiter.started) + limit))
@@ -462,6 +470,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 	}
 	beginsResponse := c.owesResponse.Swap(false)
 	n, err := c.Conn.Write(p)
+	if err != nil && c.limiter.limits.TLS {
+		c.hasLostRecord.Store(true)
+	}
 	if beginsResponse && c.hasClientLeft(err) {
 		c.countAbandoned()
 	}
