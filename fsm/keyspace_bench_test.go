@@ -71,6 +71,20 @@ func timeApply(b *testing.B, m *fsm.Machine, w workload, count int) (spent time.
 	return spent
 }
 
+// BenchmarkRestoreCollection restores one key with a million short members.
+func BenchmarkRestoreCollection(b *testing.B) {
+	for _, command := range []string{"hset", "sadd", "zadd"} {
+		b.Run(command, func(b *testing.B) {
+			a := newShop(b, fsm.Options{})
+			a.addMembers(command, "key", million)
+			snapshot := snapshotOf(b, a.m)
+			for b.Loop() {
+				restored(b, snapshot, fsm.Options{})
+			}
+		})
+	}
+}
+
 // BenchmarkPlainKeys measures, for each element, the time to write it, to restore it and to mark it in a garbage
 // collection, and its memory.
 func BenchmarkPlainKeys(b *testing.B) {

@@ -276,8 +276,12 @@ func (b *snapshotRestorer) restoreSession(record []byte) *session.Error {
 	return check.That("user", !u.isDisabled(), "is disabled, but the session is not revoked")
 }
 
-// finish runs the checks that need the complete state, and rebuilds the purge queue and the list of orphans.
+// finish completes the last plain key, runs the checks that need the complete state, and rebuilds the purge queue and
+// the list of orphans.
 func (b *snapshotRestorer) finish() error {
+	if err := b.applications.FinishRestore(); err != nil {
+		return fmt.Errorf("snapshot is corrupt: last record (%v): %s: %s", block.Keys, err.Field, err.Message)
+	}
 	turn := func(slot userSlot) uint64 { return b.users.revocationsOf(b.users.at(slot)).purgeTurn }
 	slices.SortFunc(b.purges, func(x, y userSlot) int { return cmp.Compare(turn(x), turn(y)) })
 	for i, slot := range b.purges {

@@ -85,15 +85,19 @@ func (d dict[V]) insert(i int, name string, value V) dict[V] {
 // appendUnique adds entries with new names, of which it takes ownership. A small dict keeps their order.
 func (d dict[V]) appendUnique(entries []dictEntry[V]) (dict[V], error) {
 	want := d.len() + len(entries)
+	for i := range entries {
+		entries[i].hash = hashName(entries[i].name)
+	}
+	if d.len() > maxSmall && d.entries.isFollowedBy(entries, dictEntry[V].compare) { // as in a snapshot
+		d.entries = d.entries.insert(d.len(), entries...)
+		return d, nil
+	}
 	if d.len() > 0 {
 		d, _ = d.putAll(Unmetered{}, entries)
 		if d.len() != want {
 			return d, errDuplicate
 		}
 		return d, nil
-	}
-	for i := range entries {
-		entries[i].hash = hashName(entries[i].name)
 	}
 	if want <= maxSmall {
 		d.entries = newTree(entries)

@@ -198,7 +198,11 @@ func (z sortedSet) removeAll(m Meter, names []string) (sortedSet, error) {
 	return z.removeRanks(m, members)
 }
 
-func appendToSortedSet(v Value, elements []string) (Value, error) {
+// parseScoredMembers copies the alternating members and scores of [Value.Elements].
+func parseScoredMembers(elements []string) ([]scoredMember, error) {
+	if len(elements)%2 != 0 {
+		return nil, errElementCount
+	}
 	members := make([]scoredMember, 0, len(elements)/2)
 	for pair := range slices.Chunk(elements, 2) {
 		score, err := ParseScoreElement(pair[1])
@@ -206,6 +210,14 @@ func appendToSortedSet(v Value, elements []string) (Value, error) {
 			return nil, err
 		}
 		members = append(members, newScoredMember(ownElement(pair[0]), score))
+	}
+	return members, nil
+}
+
+func appendToSortedSet(v Value, elements []string) (Value, error) {
+	members, err := parseScoredMembers(elements)
+	if err != nil {
+		return nil, err
 	}
 	z, err := castValueOrEmpty[sortedSet](v).putAll(Unmetered{}, members, nil)
 	if err == nil && z.scores.len() != z.Len() {

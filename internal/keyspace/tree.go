@@ -101,6 +101,18 @@ func (t *tree[T]) search(f func(T) bool) int {
 	return index
 }
 
+// isFollowedBy reports whether the items ascend strictly from the last one of t, which must not be empty.
+func (t *tree[T]) isFollowedBy(items []T, compare func(T, T) int) bool {
+	previous := t.at(t.len() - 1)
+	for _, item := range items {
+		if compare(previous, item) >= 0 {
+			return false
+		}
+		previous = item
+	}
+	return true
+}
+
 // allFrom iterates over the items from index i on.
 func (t *tree[T]) allFrom(i int) iter.Seq[T] {
 	return func(yield func(T) bool) { t.walk(i, yield) }

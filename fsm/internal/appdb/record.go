@@ -92,18 +92,6 @@ func (d frozenDatabase) beginRecord(r *keyRecord, it *kvstore.Item, offset int) 
 // omitsKeyNames reports whether the keys of a database have only a hash.
 func omitsKeyNames(db int) bool { return db == watchDatabase || db == reservationDatabase }
 
-func (t *Table) restoreKey(m *fsmpb.StoredKey) *session.Error {
-	k, err := t.parseKeyRecord(m, importedKey{})
-	if err != nil {
-		return err
-	}
-	if k.duplicate {
-		return session.Invalid("offset", "repeats elements of an earlier record")
-	}
-	t.putPlainKey(k.app, k.db, k.item)
-	return nil
-}
-
 // CheckKeyRecord validates the record of a plain key that is not stored. It cannot validate the elements of a record
 // that continues a collection.
 func (t *Table) CheckKeyRecord(m *fsmpb.StoredKey) *session.Error {
@@ -173,13 +161,21 @@ func (t *Table) setImportedName(k importedKey, m *fsmpb.StoredKey) *session.Erro
 	return check.That("name", s.Ref == 0 && !taken, "is also that of a session key")
 }
 
-func appendElements(to keyspace.Value, m *fsmpb.StoredKey) (keyspace.Value, *session.Error) {
+func elementsOf(m *fsmpb.StoredKey) ([]string, *session.Error) {
 	elements := make([]string, len(m.Elements))
 	for i, element := range m.Elements {
 		if err := check.LenRange("elements", element, 0, contract.MaxApplicationValueBytes); err != nil {
 			return nil, err
 		}
 		elements[i] = string(element)
+	}
+	return elements, nil
+}
+
+func appendElements(to keyspace.Value, m *fsmpb.StoredKey) (keyspace.Value, *session.Error) {
+	elements, invalid := elementsOf(m)
+	if invalid != nil {
+		return nil, invalid
 	}
 	value, err := keyspace.AppendElements(to, keyspace.Type(m.Type), elements)
 	if err != nil {

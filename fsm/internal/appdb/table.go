@@ -35,8 +35,9 @@ type Table struct {
 	tombstones, bans *ttlmap.Shared[tombstone]
 
 	// Not replicated.
-	retention keyRetention
-	defrag    defragPass
+	retention  keyRetention
+	defrag     defragPass
+	unfinished unfinishedSortedSet // during a restore
 }
 
 const treeDegree = 32
