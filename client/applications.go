@@ -45,11 +45,12 @@ func (c *Client) SurveyApplication(
 	return model.ToDomain(), meta, err
 }
 
-// UpdateApplication replaces all settings of the application named a.Name.
+// UpdateApplication changes the given settings of an application, and returns the result. It undoes no concurrent
+// change of the others.
 func (c *Client) UpdateApplication(
-	ctx context.Context, a session.Application, options ...Option,
+	ctx context.Context, name string, ch session.ApplicationChange, options ...Option,
 ) (session.Application, session.ResponseMeta, error) {
-	r := c.newRequest(http.MethodPatch, applicationPath(a.Name), options).withJSONBody(apiv1.FullApplicationChange(a))
+	r := c.newRequest(http.MethodPatch, applicationPath(name), options).withJSONBody(apiv1.FromApplicationChange(ch))
 	model, meta, err := fetchAndDecode[apiv1.Application](ctx, c, r)
 	return model.ToDomain(), meta, err
 }

@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -93,6 +95,8 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return errTooManyUsers()
 	case !c.Create && old == nil:
 		return contract.ErrNoSuchApplication()
+	case old != nil && !hasExpectedSettings(old, c):
+		return errStaleState(OutdatedApplication)
 	case c.Key != nil && old != nil && s.users.at(slot).isDisabled():
 		return contract.ErrUserDisabled()
 	case c.Key != nil && s.sessions.isKeyOrIDTaken(c.Key):
@@ -110,6 +114,10 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		s.createPermanentKey(slot, roleService, c.Key)
 	}
 	return nil
+}
+
+func hasExpectedSettings(a *appdb.Application, c *fsmpb.PutApplication) bool {
+	return c.ExpectedSettings == nil || proto.Equal(c.ExpectedSettings, AppSettingsToProto(a.Settings().Application))
 }
 
 // parseApplication validates the settings in a PutApplication.

@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -141,4 +142,22 @@ func TestApplication_DisabledGetsNoKey(t *testing.T) {
 	put.Create, put.Salt = false, nil
 	a.wantCode(putApplication(put), session.CodeForbidden)
 	restored(t, snapshotOf(t, a.m), fsm.Options{})
+}
+
+func TestApplication_RejectsChangeOfOutdatedSettings(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	original := fsm.AppSettingsToProto(a.m.AppSettings("shop").Application)
+	update := func(to *fsmpb.ApplicationSettings, key int) *fsmpb.Command {
+		put := application("shop", key)
+		put.Create, put.Salt, put.Settings, put.ExpectedSettings = false, nil, to, original
+		return putApplication(put)
+	}
+	a.must(update(&fsmpb.ApplicationSettings{Policy: original.Policy, ScriptsDisabled: true}, 1))
+	if err := fsm.ResultError(a.do(update(original, 2))); !errors.Is(err, fsm.OutdatedApplication) {
+		t.Errorf("got %v, want %v", err, fsm.OutdatedApplication)
+	}
+	if !a.m.AppSettings("shop").ScriptsDisabled || a.m.AppSettingsByKey(keyOf(2)) != nil {
+		t.Error("the rejected command has changed the settings, or added its key")
+	}
 }

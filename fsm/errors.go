@@ -47,6 +47,8 @@ const (
 	OutdatedCarried = StaleStateError(fsmpb.Outdated_OUTDATED_CARRIED)
 	// OutdatedLocation: the session's attributes are now node-local.
 	OutdatedLocation = StaleStateError(fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL)
+	// OutdatedApplication means that an application's settings have changed since the node read them.
+	OutdatedApplication = StaleStateError(fsmpb.Outdated_OUTDATED_APPLICATION)
 	// OutdatedStaging means that the buffer for reassembling large commands is full, or no longer holds a command's
 	// earlier chunks.
 	OutdatedStaging = StaleStateError(fsmpb.Outdated_OUTDATED_STAGING)

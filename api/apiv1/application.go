@@ -68,32 +68,41 @@ func (m IssuedApplication) ToDomain(meta session.ResponseMeta) session.Applicati
 	}
 }
 
-// FullApplicationChange returns a merge patch that sets every setting of an application.
-func FullApplicationChange(a session.Application) ApplicationChange {
-	m := FromApplication(a)
-	return ApplicationChange{
-		Policy: &m.Policy, UserField: &m.UserField, Realm: &m.Realm, Framework: &m.Framework, Profile: &m.Profile,
-		SessionPatterns: &m.SessionPatterns, MaxMemoryBytes: &m.MaxMemoryBytes, Eviction: &m.Eviction, Scripts: &m.Scripts,
+// FromApplicationChange returns the merge patch for a change.
+func FromApplicationChange(ch session.ApplicationChange) ApplicationChange {
+	m := ApplicationChange{
+		Policy: ch.Policy, UserField: ch.UserField, Realm: ch.Realm, Framework: ch.Framework, Profile: ch.Profile,
+		MaxMemoryBytes: ch.MaxMemoryBytes, Scripts: negated(ch.ScriptsDisabled),
+	}
+	if ch.SessionPatterns != nil {
+		m.SessionPatterns = new(nonNilSlice(*ch.SessionPatterns))
+	}
+	if ch.Eviction != nil {
+		m.Eviction = new(cmp.Or(*ch.Eviction, session.EvictAnonymous))
+	}
+	return m
+}
+
+// ToDomain is the inverse of FromApplicationChange.
+func (m ApplicationChange) ToDomain() session.ApplicationChange {
+	return session.ApplicationChange{
+		Policy: m.Policy, UserField: m.UserField, Realm: m.Realm, Framework: m.Framework, Profile: m.Profile,
+		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, Eviction: m.Eviction,
+		ScriptsDisabled: negated(m.Scripts),
 	}
 }
 
-// Apply applies the patch to the settings of application a and returns the result.
-func (m ApplicationChange) Apply(a session.Application) session.Application {
-	a.Policy = valueOr(m.Policy, a.Policy)
-	a.UserField = valueOr(m.UserField, a.UserField)
-	a.Realm = valueOr(m.Realm, a.Realm)
-	a.Framework = valueOr(m.Framework, a.Framework)
-	a.Profile = valueOr(m.Profile, a.Profile)
-	a.SessionPatterns = valueOr(m.SessionPatterns, a.SessionPatterns)
-	a.MaxMemoryBytes = valueOr(m.MaxMemoryBytes, a.MaxMemoryBytes)
-	a.Eviction = valueOr(m.Eviction, a.Eviction)
-	a.ScriptsDisabled = !valueOr(m.Scripts, !a.ScriptsDisabled)
-	return a
+// negated returns the opposite of an optional flag, and nil for nil.
+func negated(flag *bool) *bool {
+	if flag == nil {
+		return nil
+	}
+	return new(!*flag)
 }
 
 // FromNewApplication returns the request body that creates an application.
 func FromNewApplication(a session.Application) NewApplication {
-	c := FullApplicationChange(a)
+	c := FromApplicationChange(a.AsChange())
 	return NewApplication{
 		Name: a.Name, Policy: c.Policy, UserField: c.UserField, Realm: c.Realm, Framework: c.Framework, Profile: c.Profile,
 		SessionPatterns: c.SessionPatterns, MaxMemoryBytes: c.MaxMemoryBytes, Eviction: c.Eviction, Scripts: c.Scripts,
@@ -105,5 +114,5 @@ func (m NewApplication) ToDomain() session.Application {
 	return ApplicationChange{
 		Policy: m.Policy, UserField: m.UserField, Realm: m.Realm, Framework: m.Framework, Profile: m.Profile,
 		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, Eviction: m.Eviction, Scripts: m.Scripts,
-	}.Apply(session.Application{Name: m.Name})
+	}.ToDomain().Apply(session.Application{Name: m.Name})
 }

@@ -81,15 +81,15 @@ func formatQuota(bytes int64) string {
 }
 
 // parseQuotaFields sets the settings of quotaFields in a.
-func parseQuotaFields(req *adminRequest, a *session.Application) error {
+func parseQuotaFields(req *adminRequest) (ch session.ApplicationChange, _ error) {
 	text := strings.TrimSpace(req.form.Get(fieldQuota))
 	bytes, err := humanize.ParseBytes(text)
 	if err != nil && text != "" {
-		return session.Invalid(fieldQuota, "write a size such as 256 MiB")
+		return ch, session.Invalid(fieldQuota, "write a size such as 256 MiB")
 	}
-	a.MaxMemoryBytes = int64(min(bytes, contract.MaxQuotaBytes+1)) // the service rejects the excess
-	a.Eviction = session.Eviction(req.form.Get("eviction"))
-	return nil
+	ch.MaxMemoryBytes = new(int64(min(bytes, contract.MaxQuotaBytes+1))) // the service rejects the excess
+	ch.Eviction = new(session.Eviction(req.form.Get("eviction")))
+	return ch, nil
 }
 
 func addApplicationForm(context.Context, *adminRequest) (formView, error) {
@@ -101,10 +101,11 @@ func addApplicationForm(context.Context, *adminRequest) (formView, error) {
 }
 
 func (c *console) addApplication(ctx context.Context, req *adminRequest) (submitResult, error) {
-	a := session.Application{Name: req.form.Get("name")}
-	if err := parseQuotaFields(req, &a); err != nil {
+	quota, err := parseQuotaFields(req)
+	if err != nil {
 		return submitResult{}, err
 	}
+	a := quota.Apply(session.Application{Name: req.form.Get("name")})
 	created, err := c.service.CreateApplication(ctx, req.Call, a)
 	return showIssuedKey(req, created), err
 }
@@ -129,13 +130,11 @@ func (c *console) editApplicationForm(ctx context.Context, req *adminRequest) (f
 }
 
 func (c *console) editApplication(ctx context.Context, req *adminRequest) (submitResult, error) {
-	a, _, err := c.service.GetApplication(ctx, req.Call, req.form.Get("name"))
-	if err == nil {
-		err = parseQuotaFields(req, &a)
+	quota, err := parseQuotaFields(req)
+	if err != nil {
+		return submitResult{}, err
 	}
-	if err == nil {
-		_, _, err = c.service.UpdateApplication(ctx, req.Call, a)
-	}
+	a, _, err := c.service.UpdateApplication(ctx, req.Call, req.form.Get("name"), quota)
 	return redirectWithNotice(detailURL("application", a.Name), noticeSaved), err
 }
 

@@ -166,8 +166,7 @@ func TestConnection_SeesNewSettings(t *testing.T) {
 		{session.Application{Realm: "customers", UserField: "account"}, "customers/7"},
 		{session.Application{Realm: session.ClusterRealm}, "ann"},
 	} {
-		c.application.Name = "shop"
-		if _, _, err := h.node.UpdateApplication(t.Context(), operator, c.application); err != nil {
+		if _, _, err := h.node.UpdateApplication(t.Context(), operator, "shop", c.application.AsChange()); err != nil {
 			t.Fatal(err)
 		}
 		before := len(h.sessionsOf(c.owner))

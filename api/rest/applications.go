@@ -54,11 +54,7 @@ func (h *Handler) updateApplication(c echo.Context, call contract.Call, name str
 	if err != nil {
 		return err
 	}
-	a, _, err := h.Service.GetApplication(c.Request().Context(), call, name)
-	if err != nil {
-		return err
-	}
-	a, meta, err := h.Service.UpdateApplication(c.Request().Context(), call, change.Apply(a))
+	a, meta, err := h.Service.UpdateApplication(c.Request().Context(), call, name, change.ToDomain())
 	if err != nil {
 		return err
 	}

@@ -364,6 +364,7 @@ const (
 	Outdated_OUTDATED_POLICY           Outdated = 1  // the key_format or attributes_local of a login's policy
 	Outdated_OUTDATED_CARRIED          Outdated = 2  // the attributes that a login carries over from the replaced session
 	Outdated_OUTDATED_ATTRIBUTES_LOCAL Outdated = 3  // the session's attributes have become node-local
+	Outdated_OUTDATED_APPLICATION      Outdated = 4  // the settings from which the node has derived an application's new ones
 	Outdated_OUTDATED_STAGING          Outdated = 16 // the staging area is full, or has dropped the earlier chunks
 )
 
@@ -374,6 +375,7 @@ var (
 		1:  "OUTDATED_POLICY",
 		2:  "OUTDATED_CARRIED",
 		3:  "OUTDATED_ATTRIBUTES_LOCAL",
+		4:  "OUTDATED_APPLICATION",
 		16: "OUTDATED_STAGING",
 	}
 	Outdated_value = map[string]int32{
@@ -381,6 +383,7 @@ var (
 		"OUTDATED_POLICY":           1,
 		"OUTDATED_CARRIED":          2,
 		"OUTDATED_ATTRIBUTES_LOCAL": 3,
+		"OUTDATED_APPLICATION":      4,
 		"OUTDATED_STAGING":          16,
 	}
 )
@@ -8959,10 +8962,12 @@ type PutApplication struct {
 	Salt     []byte               `protobuf:"bytes,7,opt,name=salt,proto3" json:"salt,omitempty"` // 32 bytes, only with create
 	// Adds an application key, which is a permanent session; required with create, unless the caller is the system. Only
 	// key_hash, id and policy are used. The policy need not allow permanent sessions.
-	Key           *CreateSession `protobuf:"bytes,8,opt,name=key,proto3" json:"key,omitempty"`
-	Caller        *Caller        `protobuf:"bytes,9,opt,name=caller,proto3" json:"caller,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Key    *CreateSession `protobuf:"bytes,8,opt,name=key,proto3" json:"key,omitempty"`
+	Caller *Caller        `protobuf:"bytes,9,opt,name=caller,proto3" json:"caller,omitempty"`
+	// The settings from which the node has derived the new ones; see OUTDATED_APPLICATION. Absent = any.
+	ExpectedSettings *ApplicationSettings `protobuf:"bytes,10,opt,name=expected_settings,json=expectedSettings,proto3" json:"expected_settings,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PutApplication) Reset() {
@@ -9033,6 +9038,13 @@ func (x *PutApplication) GetKey() *CreateSession {
 func (x *PutApplication) GetCaller() *Caller {
 	if x != nil {
 		return x.Caller
+	}
+	return nil
+}
+
+func (x *PutApplication) GetExpectedSettings() *ApplicationSettings {
+	if x != nil {
+		return x.ExpectedSettings
 	}
 	return nil
 }
@@ -11694,14 +11706,16 @@ const file_fsm_proto_rawDesc = "" +
 	"\beviction\x18\x06 \x01(\tR\beviction\x12)\n" +
 	"\x10scripts_disabled\x18\a \x01(\bR\x0fscriptsDisabled\x12\x1c\n" +
 	"\tframework\x18\b \x01(\tR\tframework\x12\x18\n" +
-	"\aprofile\x18\t \x01(\tR\aprofile\"\xfb\x01\n" +
+	"\aprofile\x18\t \x01(\tR\aprofile\"\xd0\x02\n" +
 	"\x0ePutApplication\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12B\n" +
 	"\bsettings\x18\x03 \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\bsettings\x12\x12\n" +
 	"\x04salt\x18\a \x01(\fR\x04salt\x122\n" +
 	"\x03key\x18\b \x01(\v2 .hydrastore.fsm.v1.CreateSessionR\x03key\x121\n" +
-	"\x06caller\x18\t \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"\xc1\x01\n" +
+	"\x06caller\x18\t \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\x12S\n" +
+	"\x11expected_settings\x18\n" +
+	" \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\x10expectedSettings\"\xc1\x01\n" +
 	"\vDeclareKeys\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12+\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x17.hydrastore.fsm.v1.RoleR\x04role\x12\x1d\n" +
@@ -11919,12 +11933,13 @@ const file_fsm_proto_rawDesc = "" +
 	"\x14ON_LIMIT_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fON_LIMIT_REJECT\x10\x01\x12\x19\n" +
 	"\x15ON_LIMIT_EVICT_OLDEST\x10\x02\x12\x17\n" +
-	"\x13ON_LIMIT_EVICT_IDLE\x10\x03*\x84\x01\n" +
+	"\x13ON_LIMIT_EVICT_IDLE\x10\x03*\x9e\x01\n" +
 	"\bOutdated\x12\x18\n" +
 	"\x14OUTDATED_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOUTDATED_POLICY\x10\x01\x12\x14\n" +
 	"\x10OUTDATED_CARRIED\x10\x02\x12\x1d\n" +
-	"\x19OUTDATED_ATTRIBUTES_LOCAL\x10\x03\x12\x14\n" +
+	"\x19OUTDATED_ATTRIBUTES_LOCAL\x10\x03\x12\x18\n" +
+	"\x14OUTDATED_APPLICATION\x10\x04\x12\x14\n" +
 	"\x10OUTDATED_STAGING\x10\x10*\x9f\x01\n" +
 	"\x06Method\x12\x16\n" +
 	"\x12METHOD_UNSPECIFIED\x10\x00\x12\x13\n" +
@@ -12235,38 +12250,39 @@ var file_fsm_proto_depIdxs = []int32{
 	100, // 156: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
 	23,  // 157: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
 	19,  // 158: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 159: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
-	19,  // 160: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
-	19,  // 161: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	19,  // 162: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
-	105, // 163: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	110, // 164: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	106, // 165: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	109, // 166: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	107, // 167: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	112, // 168: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	115, // 169: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	114, // 170: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	113, // 171: hydrastore.fsm.v1.Outcome.unparsed:type_name -> hydrastore.fsm.v1.KeyName
-	115, // 172: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	19,  // 173: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	13,  // 174: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 175: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	120, // 176: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	123, // 177: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	65,  // 178: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	111, // 179: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	121, // 180: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 181: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	21,  // 182: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 183: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 184: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 185: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	186, // [186:186] is the sub-list for method output_type
-	186, // [186:186] is the sub-list for method input_type
-	186, // [186:186] is the sub-list for extension type_name
-	186, // [186:186] is the sub-list for extension extendee
-	0,   // [0:186] is the sub-list for field type_name
+	100, // 159: hydrastore.fsm.v1.PutApplication.expected_settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	0,   // 160: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
+	19,  // 161: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
+	19,  // 162: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	19,  // 163: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
+	105, // 164: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	110, // 165: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	106, // 166: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	109, // 167: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	107, // 168: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	112, // 169: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	115, // 170: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	114, // 171: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	113, // 172: hydrastore.fsm.v1.Outcome.unparsed:type_name -> hydrastore.fsm.v1.KeyName
+	115, // 173: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	19,  // 174: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	13,  // 175: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 176: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	120, // 177: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	123, // 178: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	65,  // 179: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	111, // 180: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	121, // 181: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 182: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	21,  // 183: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 184: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 185: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 186: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	187, // [187:187] is the sub-list for method output_type
+	187, // [187:187] is the sub-list for method input_type
+	187, // [187:187] is the sub-list for extension type_name
+	187, // [187:187] is the sub-list for extension extendee
+	0,   // [0:187] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }

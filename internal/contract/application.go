@@ -86,10 +86,10 @@ type Applications interface {
 	GetApplication(ctx context.Context, c Call, name string) (session.Application, session.ResponseMeta, error)
 	// SurveyApplication describes a sample of the application's keys, and proposes a profile if no user is recognised.
 	SurveyApplication(ctx context.Context, c Call, name string) (session.KeySurvey, session.ResponseMeta, error)
-	// UpdateApplication replaces all settings of an application except its name. It then reclassifies the stored keys as
-	// sessions or plain keys, in the background if there are many.
+	// UpdateApplication changes the given settings, and undoes no concurrent change of the others. It then reclassifies
+	// the stored keys as sessions or plain keys, in the background if there are many.
 	UpdateApplication(
-		ctx context.Context, c Call, a session.Application,
+		ctx context.Context, c Call, name string, ch session.ApplicationChange,
 	) (session.Application, session.ResponseMeta, error)
 	// FindApplicationSession describes the keys that belong to a cookie; see session.CookieQuery.
 	FindApplicationSession(

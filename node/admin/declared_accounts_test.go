@@ -90,9 +90,8 @@ func TestDeclaredAccounts_KeepManualRevocationAndDetectedFramework(t *testing.T)
 	s, key, operator := nodetest.New(t, nodetest.Options{}), randomKey(t), contract.Call{Operator: true}
 	shop := declaredShop(key)
 	declare(t, s, shop)
-	detected := *shop.Application
-	detected.Framework = "express"
-	_, _, updateErr := s.UpdateApplication(t.Context(), operator, detected)
+	detected := session.ApplicationChange{Framework: new("express")}
+	_, _, updateErr := s.UpdateApplication(t.Context(), operator, "shop", detected)
 	_, revokeErr := s.RevokeUserSessions(t.Context(), operator, "shop", session.UserSessionFilter{Permanent: true})
 	if err := errors.Join(updateErr, revokeErr); err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"google.golang.org/protobuf/proto"
@@ -43,12 +44,32 @@ func (s *ApplicationService) CreateApplication(
 	return created, err
 }
 
-// UpdateApplication replaces all settings of an application except its name and reclassifies the stored keys, in the
-// background if there are many. It requires role admin.
+// UpdateApplication changes the given settings, and reclassifies the stored keys, in the background if there are many.
+// It undoes no concurrent change of the others. It requires role admin.
 func (s *ApplicationService) UpdateApplication(
-	ctx context.Context, c contract.Call, a session.Application,
+	ctx context.Context, c contract.Call, name string, ch session.ApplicationChange,
 ) (session.Application, session.ResponseMeta, error) {
-	return s.put(ctx, c, a, &fsmpb.PutApplication{})
+	return s.update(ctx, c, name, ch, nil)
+}
+
+// update applies ch to the current settings, and adds key unless it is nil. It starts again if the settings change
+// meanwhile, until the request timeout.
+func (s *ApplicationService) update(
+	ctx context.Context, c contract.Call, name string, ch session.ApplicationChange, key *fsmpb.CreateSession,
+) (session.Application, session.ResponseMeta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	for {
+		current, _, err := s.GetApplication(ctx, c, name)
+		if err != nil {
+			return session.Application{}, session.ResponseMeta{}, err
+		}
+		put := &fsmpb.PutApplication{Key: key, ExpectedSettings: fsm.AppSettingsToProto(current)}
+		updated, meta, err := s.put(ctx, c, ch.Apply(current), put)
+		if !errors.Is(err, fsm.OutdatedApplication) || ctx.Err() != nil {
+			return updated, meta, err
+		}
+	}
 }
 
 // IssueApplicationKey issues an additional key for an application. Earlier keys stay valid until they are revoked. It
@@ -56,15 +77,11 @@ func (s *ApplicationService) UpdateApplication(
 func (s *ApplicationService) IssueApplicationKey(
 	ctx context.Context, c contract.Call, name string,
 ) (issued session.ApplicationWithKey, err error) {
-	a, _, err := s.GetApplication(ctx, c, name)
-	if err != nil {
+	var key *fsmpb.CreateSession
+	if issued.Key, key, err = s.newKey(); err != nil {
 		return issued, err
 	}
-	put := &fsmpb.PutApplication{}
-	if issued.Key, put.Key, err = s.newKey(); err != nil {
-		return issued, err
-	}
-	issued.Application, issued.ResponseMeta, err = s.put(ctx, c, a, put)
+	issued.Application, issued.ResponseMeta, err = s.update(ctx, c, name, session.ApplicationChange{}, key)
 	return issued, err
 }
 
@@ -166,6 +183,9 @@ func (s *ApplicationService) put(
 	put.Name, put.Settings = a.Name, fsm.AppSettingsToProto(a)
 	put.Caller = p.Caller(contract.ScopeAdmin)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
+	if errors.Is(err, fsm.OutdatedApplication) {
+		_ = s.log.WaitApplied(ctx, index) // so that even a local read sees the change; update checks ctx
+	}
 	if err != nil {
 		return a, session.ResponseMeta{}, err
 	}
@@ -228,7 +248,7 @@ func (s *ApplicationService) EnsureApplication(ctx context.Context, wanted sessi
 		wanted.Framework = current.Framework // keep the detected one
 	}
 	if !proto.Equal(fsm.AppSettingsToProto(wanted), fsm.AppSettingsToProto(current)) {
-		_, _, err = s.UpdateApplication(ctx, operator, wanted)
+		_, _, err = s.UpdateApplication(ctx, operator, wanted.Name, wanted.AsChange())
 	}
 	return err
 }

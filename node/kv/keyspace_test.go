@@ -201,7 +201,7 @@ func (sc *scenario) configure(setting, value string, _ bool) {
 	default:
 		sc.t.Fatalf("unknown setting %q", setting)
 	}
-	_, _, err := sc.s.UpdateApplication(sc.t.Context(), operator, sc.app)
+	_, _, err := sc.s.UpdateApplication(sc.t.Context(), operator, sc.app.Name, sc.app.AsChange())
 	sc.ok(err)
 }
 

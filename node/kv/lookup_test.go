@@ -258,7 +258,7 @@ func TestFindSession_DescribesReclassificationAndTTL(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Framework, a.UserField, a.SessionPatterns = "json", "no", []string{"club:{id}"}
-	if _, _, err := s.UpdateApplication(t.Context(), operator, a); err != nil {
+	if _, _, err := s.UpdateApplication(t.Context(), operator, a.Name, a.AsChange()); err != nil {
 		t.Fatal(err)
 	}
 	header := "csrftoken=" + strings.Repeat("ab", 32) + "; other=" + strings.Repeat("cd", 32) + "; session=" + expressID

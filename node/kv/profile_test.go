@@ -14,7 +14,7 @@ func TestProfileChange_OldSettingsDisplaceNoClassifier(t *testing.T) {
 	t.Parallel()
 	s, k := newServerWithApplication(t)
 	outdated := kv.ClassifierOfCurrentSettings(t, k)
-	_, _, err := s.UpdateApplication(t.Context(), operator, session.Application{Name: "shop", Framework: "django"})
+	_, _, err := s.UpdateApplication(t.Context(), operator, "shop", toDjango())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestProfileChange_WriteCatchesUpBeforeItsRetry(t *testing.T) {
 		s, k := newServerWithApplication(t)
 		s.Log.SetCommitTime(time.Second)
 		go func() {
-			_, _, err := s.UpdateApplication(t.Context(), operator, session.Application{Name: "shop", Framework: "django"})
+			_, _, err := s.UpdateApplication(t.Context(), operator, "shop", toDjango())
 			if err != nil {
 				t.Error(err)
 			}
@@ -62,3 +62,5 @@ func TestDecode_PanicFailsOnlyItsRequest(t *testing.T) {
 		t.Errorf("got %v, want an internal error", err)
 	}
 }
+
+func toDjango() session.ApplicationChange { return session.Application{Framework: "django"}.AsChange() }

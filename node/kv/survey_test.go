@@ -38,7 +38,7 @@ func TestSurvey_FindsSessionsNextToALargeCacheAndAppliesToThem(t *testing.T) {
 		t.Fatalf("got %+v, want a proposal from at most %d keys", got, sampled)
 	}
 	shop.Profile = got.Proposal.Profile
-	updated, _, err := s.UpdateApplication(t.Context(), operator, shop.Application)
+	updated, _, err := s.UpdateApplication(t.Context(), operator, shop.Name, shop.AsChange())
 	ok(err)
 	if updated.Usage.UserSessions != 1 {
 		t.Fatalf("the stored session has no user under %+v", got.Proposal)

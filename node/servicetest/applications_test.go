@@ -275,9 +275,8 @@ func administeredApplications(e *env) {
 	_, err = e.s.Login(e.Context(), contract.Call{Key: made.Key}, session.Login{User: "ada", Trusted: true})
 	e.wantCode("an application attempts a trusted login", err, session.CodeUnauthenticated)
 
-	changed := made.Application
-	changed.Realm = "customers"
-	a, _, err := e.other.UpdateApplication(e.Context(), e.admin, changed)
+	change := session.ApplicationChange{Realm: new("customers")}
+	a, _, err := e.other.UpdateApplication(e.Context(), e.admin, "shop", change)
 	if err != nil || a.Realm != "customers" || !slices.Equal(a.SessionPatterns, made.SessionPatterns) {
 		e.Errorf("changed: %+v, %v", a, err)
 	}

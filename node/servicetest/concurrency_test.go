@@ -3,6 +3,7 @@ package servicetest_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -391,4 +392,25 @@ func replaceSession(e *env, old session.IssuedSession) (next session.IssuedSessi
 		return code != session.CodeOverloaded && code != session.CodeUnavailable
 	})
 	return next, err
+}
+
+func concurrentApplicationChanges(e *env) {
+	const rounds, keys = 10, 2
+	e.application(session.Application{Name: "shop"})
+	for round := range rounds {
+		scriptsDisabled, quota := round%2 == 0, int64(round+1)<<20
+		changes := []session.ApplicationChange{{ScriptsDisabled: &scriptsDisabled}, {MaxMemoryBytes: &quota}}
+		errs := e.concurrently(len(changes)+keys, func(i int, s nodetest.Service) (err error) {
+			if i < len(changes) {
+				_, _, err = s.UpdateApplication(e.Context(), e.admin, "Shop", changes[i])
+			} else {
+				_, err = s.IssueApplicationKey(e.Context(), e.admin, "Shop")
+			}
+			return err
+		})
+		e.ok("update the application and issue keys", errors.Join(errs...))
+		if got := e.getApplication("shop"); got.ScriptsDisabled != scriptsDisabled || got.MaxMemoryBytes != quota {
+			e.Fatalf("round %d: got %+v, want ScriptsDisabled %v and a quota of %d", round, got, scriptsDisabled, quota)
+		}
+	}
 }

@@ -124,6 +124,7 @@ func cases() []testCase {
 		{"disabled application users", disabledAppUsers},
 		{"listing of application sessions", listsOfValues},
 		{"application creation and deletion", administeredApplications},
+		{"concurrent changes of an application undo no other", concurrentApplicationChanges},
 		{"application keys are unknown outside the Redis port", applicationKeysAreUnknownElsewhere},
 	}
 }

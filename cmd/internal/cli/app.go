@@ -60,33 +60,33 @@ func (f *appFlags) register(c *cobra.Command) {
 		"cluster's users (default: one realm per application)")
 }
 
-// applyTo returns a with the settings that were given on the command line.
-func (f *appFlags) applyTo(c *cobra.Command, a session.Application) session.Application {
+// change returns the settings that were given on the command line.
+func (f *appFlags) change(c *cobra.Command) (ch session.ApplicationChange) {
 	if slices.ContainsFunc([]string{"framework", "profile", "profile-file"}, c.Flags().Changed) {
-		a.Framework, a.Profile = f.framework, f.profile
+		ch.Framework, ch.Profile = &f.framework, &f.profile
 	}
 	if c.Flags().Changed("session-pattern") {
-		a.SessionPatterns = slices.DeleteFunc(f.sessionPatterns, func(p string) bool { return p == "" })
+		ch.SessionPatterns = new(slices.DeleteFunc(f.sessionPatterns, func(p string) bool { return p == "" }))
 	}
 	if c.Flags().Changed("max-memory") {
-		a.MaxMemoryBytes = int64(f.maxMemory)
+		ch.MaxMemoryBytes = new(int64(f.maxMemory))
 	}
 	if c.Flags().Changed("eviction") {
-		a.Eviction = f.eviction
+		ch.Eviction = &f.eviction
 	}
 	if c.Flags().Changed("scripts") {
-		a.ScriptsDisabled = !f.scripts
+		ch.ScriptsDisabled = new(!f.scripts)
 	}
 	if c.Flags().Changed("policy") {
-		a.Policy = f.policy
+		ch.Policy = &f.policy
 	}
 	if c.Flags().Changed("user-field") {
-		a.UserField = f.userField
+		ch.UserField = &f.userField
 	}
 	if c.Flags().Changed("realm") {
-		a.Realm = f.realm
+		ch.Realm = &f.realm
 	}
-	return a
+	return ch
 }
 
 func (p *Program) appAddCommand() *cobra.Command {
@@ -99,7 +99,7 @@ func (p *Program) appAddCommand() *cobra.Command {
 	}
 	flags.register(c)
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
-		created, err := r.CreateApplication(ctx, flags.applyTo(c, session.Application{Name: args[0]}))
+		created, err := r.CreateApplication(ctx, flags.change(c).Apply(session.Application{Name: args[0]}))
 		if err != nil {
 			return r.addHintIfApplicationExists(ctx, args[0], err)
 		}
@@ -146,11 +146,8 @@ func (p *Program) appSetCommand() *cobra.Command {
 	}
 	flags.register(c)
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
-		a, _, err := r.GetApplication(ctx, args[0])
+		a, _, err := r.UpdateApplication(ctx, args[0], flags.change(c))
 		if err != nil {
-			return err
-		}
-		if a, _, err = r.UpdateApplication(ctx, flags.applyTo(c, a)); err != nil {
 			return err
 		}
 		return r.printMessage(apiv1.FromApplication(a), "application %s updated", a.Name)

@@ -141,21 +141,17 @@ func TestCommands(t *testing.T) {
 		},
 		{
 			line: "app set shop --realm customers", out: []string{"application shop updated"},
-			requests: `PATCH /v1/applications/shop {"eviction":"noeviction","framework":"express",` +
-				`"max_memory_bytes":67108864,"policy":"application","profile":"","realm":"customers","scripts":false,` +
-				`"session_patterns":["sess:{id}"],"user_field":""}`,
+			requests: `PATCH /v1/applications/shop {"realm":"customers"}`,
 		},
 		{
 			line: "app set shop --session-pattern= --max-memory 0 --eviction anonymous --scripts",
-			requests: `PATCH /v1/applications/shop {"eviction":"anonymous","framework":"express","max_memory_bytes":0,` +
-				`"policy":"application","profile":"","realm":"","scripts":true,"session_patterns":[],"user_field":""}`,
+			requests: `PATCH /v1/applications/shop {"eviction":"anonymous","max_memory_bytes":0,"scripts":true,` +
+				`"session_patterns":[]}`,
 		},
 		{
 			line: `app set shop --profile {"name":"a","keys":["a{id}"],"type":"hash"}`,
-			requests: `PATCH /v1/applications/shop {"eviction":"noeviction","framework":"",` +
-				`"max_memory_bytes":67108864,"policy":"application",` +
-				`"profile":"{\"name\":\"a\",\"keys\":[\"a{id}\"],\"type\":\"hash\"}","realm":"","scripts":false,` +
-				`"session_patterns":["sess:{id}"],"user_field":""}`,
+			requests: `PATCH /v1/applications/shop {"framework":"",` +
+				`"profile":"{\"name\":\"a\",\"keys\":[\"a{id}\"],\"type\":\"hash\"}"}`,
 		},
 		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.1 KiB of 64 MiB"}},
 		{line: "app show shop", out: []string{

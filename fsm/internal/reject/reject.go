@@ -33,6 +33,8 @@ func (o StaleStateError) Error() string {
 		return "the attributes that the login inherits were changed concurrently"
 	case fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL:
 		return "the policy now stores attributes elsewhere"
+	case fsmpb.Outdated_OUTDATED_APPLICATION:
+		return "the application's settings were changed concurrently"
 	}
 	return "the node's state was stale"
 }
