@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -46,6 +47,7 @@ type pressureRow struct {
 	Goodput        float64        `json:"goodput_per_s"`         // in the last period
 	Sent           int64          `json:"sent"`                  // in all periods
 	Unknown        int64          `json:"unknown"`               // of those
+	Elections      int64          `json:"elections"`             // from the first connection to the end; 0 for Redis
 	Bystanders     bystanderStats `json:"bystanders"`
 	Idle           bystanderStats `json:"bystanders_idle"` // before the first case
 	PeakMemory     int64          `json:"peak_memory_bytes"`
@@ -166,6 +168,10 @@ func (o pressureOptions) measureCase(
 			return err
 		}
 	}
+	firstTerm, err := p.term(ctx)
+	if err != nil {
+		return err
+	}
 	var (
 		requests                tally
 		work                    sync.WaitGroup
@@ -186,7 +192,14 @@ func (o pressureOptions) measureCase(
 	stop() // first, or bystanders that a server starves would prolong the case
 	work.Wait()
 	row.Sent, row.Unknown = requests.sent.Load(), requests.byOutcome[unknown].Load()
-	return errors.Join(err, memoryErr, bystanderErr)
+	if err = errors.Join(err, memoryErr, bystanderErr); err != nil {
+		return err
+	}
+	return await(ctx, p.servers, func(ctx context.Context) error { // a node may still be closing the caller's connections
+		lastTerm, err := p.term(ctx)
+		row.Elections = lastTerm - firstTerm
+		return err
+	})
 }
 
 // measureCapacity returns the requests per second that a few clients get without a pause.
@@ -234,8 +247,8 @@ func connectCallers(ctx context.Context, n int, newCaller callerFactory) []*call
 // printPressure writes a Markdown table, and the first error of each row that has one.
 func printPressure(w io.Writer, all []pressureRow) {
 	fmt.Fprintln(w, "| case | servers | capacity/s | offered/s | goodput/s | shared capacity/s | unknown "+
-		"| others' errors | application p99 ms | site p99 ms | slowest login ms | peak MiB | steal % |")
-	fmt.Fprintln(w, "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
+		"| others' errors | elections | application p99 ms | site p99 ms | slowest login ms | peak MiB | steal % |")
+	fmt.Fprintln(w, "| --- | --- "+strings.Repeat("| ---: ", 12)+"|")
 	cell := func(format string, value, base float64) string {
 		if base == 0 {
 			return fmt.Sprintf(format, value)
@@ -248,9 +261,9 @@ func printPressure(w io.Writer, all []pressureRow) {
 		if r.SharedCapacity > 0 {
 			shared = fmt.Sprintf("%.0f (%.2f×)", r.SharedCapacity, r.Goodput/r.SharedCapacity)
 		}
-		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %s | %s | %s | %d of %d | %.0f |\n",
+		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %d | %s | %s | %s | %d of %d | %.0f |\n",
 			r.Case, r.Peer, r.Capacity, cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), shared,
-			r.Unknown, r.Sent, seen.Errors,
+			r.Unknown, r.Sent, seen.Errors, r.Elections,
 			cell("%.1f", seen.ApplicationP99, r.Idle.ApplicationP99), cell("%.1f", seen.SiteP99, r.Idle.SiteP99),
 			cell("%.0f", seen.SlowestLogin, r.Idle.SlowestLogin), r.PeakMemory>>20, r.MemoryMiB, r.Steal)
 	}

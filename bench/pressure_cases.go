@@ -55,6 +55,7 @@ func pressureCases() []pressureCase {
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "blocked-pops", connections: 9000, prepare: blockedPops},
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
+		{name: "watches-many-keys", connections: 11_000, prepare: watchesWithManyKeys},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
 		{name: "timestamp-saves", connections: 12, noControl: true, prepare: timestampSaves},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
@@ -122,6 +123,26 @@ func fillCollection(ctx context.Context, p *target, n int, name, key string, ele
 			args = append(args, element(i)...)
 		}
 		if err := conn.send(ctx, []command{{args: args}}, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fillTinySets stores a million sets of one member. Each is two objects for the garbage collector.
+func fillTinySets(ctx context.Context, p *target) error {
+	const keys, perPipeline = 1_000_000, 1000
+	conn, err := p.dialRedis(ctx, 0)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	for first := 0; first < keys; first += perPipeline {
+		commands := make([]command, perPipeline)
+		for i := range commands {
+			commands[i].args = []any{"SADD", first + i, "member"}
+		}
+		if err := conn.send(ctx, commands, 0); err != nil {
 			return err
 		}
 	}
@@ -229,6 +250,19 @@ func largeValues(_ context.Context, p *target) (callerFactory, error) {
 	value := make([]byte, 4<<20)
 	_, _ = rand.Read(value) // never fails
 	return pipelines(p, encodeCommand("SET", "blob", string(value))), nil
+}
+
+// watchesWithManyKeys runs transactions that each watch 15 of a million tiny sets.
+func watchesWithManyKeys(ctx context.Context, p *target) (callerFactory, error) {
+	const watched = 15
+	return func(nth int) *caller {
+		watch := []any{"WATCH"}
+		for i := range watched {
+			watch = append(watch, nth*watched+i)
+		}
+		increment := encodeCommand("INCR", fmt.Sprint("counter", nth))
+		return pipelines(p, encodeCommand(watch...), encodeCommand("MULTI"), increment, encodeCommand("EXEC"))(nth)
+	}, fillTinySets(ctx, p)
 }
 
 // heldReplies combines a large reply with a command that waits: for a slot, the log, or the parsing of a session.
@@ -484,22 +518,9 @@ func allCallers(ctx context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller { return kinds[nth%len(kinds)](nth / len(kinds)) }, nil
 }
 
-// allCallersWithManyKeys first stores a million tiny collections. Each is two objects for the garbage collector.
 func allCallersWithManyKeys(ctx context.Context, p *target) (callerFactory, error) {
-	const keys, perPipeline = 1_000_000, 1000
-	conn, err := p.dialRedis(ctx, 0)
-	if err != nil {
+	if err := fillTinySets(ctx, p); err != nil {
 		return nil, err
-	}
-	defer conn.Close()
-	for first := 0; first < keys; first += perPipeline {
-		commands := make([]command, perPipeline)
-		for i := range commands {
-			commands[i].args = []any{"SADD", first + i, "member"}
-		}
-		if err := conn.send(ctx, commands, 0); err != nil {
-			return nil, err
-		}
 	}
 	return allCallers(ctx, p)
 }

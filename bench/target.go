@@ -81,7 +81,24 @@ func (t *target) allocatedBytes(ctx context.Context) (int64, error) {
 	if len(t.apis) == 0 {
 		return 0, nil
 	}
-	conn, err := t.dialHTTP(ctx, len(t.apis)-1)
+	return t.metric(ctx, len(t.apis)-1, "go_memstats_alloc_bytes_total")
+}
+
+// term returns the highest Raft term of Hydrastore's nodes, or 0 for other products. Each election raises it by one.
+func (t *target) term(ctx context.Context) (highest int64, err error) {
+	for nth := range t.apis {
+		term, err := t.metric(ctx, nth, "hydrastore_raft_term")
+		if err != nil {
+			return 0, err
+		}
+		highest = max(highest, term)
+	}
+	return highest, nil
+}
+
+// metric returns the value of a metric without labels at the nth node of Hydrastore.
+func (t *target) metric(ctx context.Context, nth int, name string) (int64, error) {
+	conn, err := t.dialHTTP(ctx, nth)
 	if err != nil {
 		return 0, err
 	}
@@ -90,12 +107,12 @@ func (t *target) allocatedBytes(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	var bytes float64
-	_, value, _ := strings.Cut(metrics, "\ngo_memstats_alloc_bytes_total ")
-	if _, err := fmt.Sscan(value, &bytes); err != nil {
-		return 0, fmt.Errorf("read the allocated bytes from /metrics: %w", err)
+	var value float64
+	_, text, _ := strings.Cut(metrics, "\n"+name+" ")
+	if _, err := fmt.Sscan(text, &value); err != nil {
+		return 0, fmt.Errorf("read %s from /metrics: %w", name, err)
 	}
-	return int64(bytes), nil
+	return int64(value), nil
 }
 
 // resident returns the median resident memory of the servers in bytes, because one may have done more work than the
