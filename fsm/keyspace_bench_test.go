@@ -93,6 +93,9 @@ func BenchmarkPlainKeys(b *testing.B) {
 		keyspaceShape{"long-strings", plainKeys(300)},
 		keyspaceShape{"small-hashes", elementsOf("hset", 5, fieldAndValue)},
 		keyspaceShape{"single-element-sets", elementsOf("sadd", 1, oneElement)},
+		keyspaceShape{"single-element-sorted-sets", elementsOf("zadd", 1, fieldAndValue)},
+		keyspaceShape{"largest-packed-sorted-sets", elementsOf("zadd", 8, fieldAndValue)},
+		keyspaceShape{"smallest-unpacked-sorted-sets", elementsOf("zadd", 9, fieldAndValue)},
 	)
 	for _, shape := range shapes {
 		b.Run(shape.name, func(b *testing.B) {

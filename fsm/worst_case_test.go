@@ -144,8 +144,11 @@ func (f *worstCaseFixture) reset(c worstCase) {
 	}
 	for word, template := range collectionSessions {
 		if uses(word) {
-			f.loadCollectionSessions(word, template)
+			f.loadCopies(word, template, 100)
 		}
+	}
+	if uses("$packed") {
+		f.loadCopies("$packed", "zadd original ( $i $100 )", 8)
 	}
 }
 
@@ -155,8 +158,8 @@ var collectionSessions = map[string]string{
 	"$stream": "xadd original 1 ( " + strings.Repeat("$empty ", 100) + ")",
 }
 
-func (f *worstCaseFixture) loadCollectionSessions(word, template string) {
-	const elements = 100
+// loadCopies builds a collection, and copies it to all keys that a variable stands for.
+func (f *worstCaseFixture) loadCopies(word, template string, elements int) {
 	f.load(0, template, elements, elements)
 	f.load(0, "copy original "+word, f.keyCount(word), 1)
 }
@@ -170,7 +173,7 @@ var cartFields = func() (fields string) {
 
 // keyCount returns how many keys of a kind exist: about as many as a transaction can change.
 func (f *worstCaseFixture) keyCount(word string) int {
-	if word == "$key" {
+	if word == "$key" || word == "$packed" {
 		return int(f.limit / 4000)
 	}
 	return min(int(f.limit/10_000), 1024) // FLUSHDB rejects more sessions
@@ -257,8 +260,10 @@ func (f *worstCaseFixture) valueOf(variable string) string {
 		return strconv.Itoa(f.random.IntN(f.size)) + "-" + strconv.Itoa(f.serial)
 	case "$name":
 		return worstCaseConstants["$1k"] + strconv.Itoa(f.serial)
-	case "$key":
-		return "key" + strconv.Itoa(f.serial%f.keyCount(variable))
+	case "$100":
+		return fmt.Sprintf("%0100d", f.serial)
+	case "$key", "$packed":
+		return variable[1:] + strconv.Itoa(f.serial%f.keyCount(variable))
 	case "$session", "$cart", "$list", "$set", "$zset", "$stream":
 		return "sess" + variable[1:] + strconv.Itoa(f.serial%f.keyCount(variable))
 	case "$new":

@@ -72,6 +72,10 @@ func (t *tree[T]) mapSpan(s indexSpan, f func(T) T) *tree[T] {
 
 func (s String) relocate(r *relocator, _ indexSpan) Value { return String(r.clone(string(s))) }
 
+func (p PackedValue) relocate(r *relocator, _ indexSpan) Value {
+	return PackedValue(r.clone(string(p)))
+}
+
 func (l list) relocate(r *relocator, s indexSpan) Value { return list{l.items.mapSpan(s, r.clone)} }
 
 func (h Hash) relocate(r *relocator, s indexSpan) Value {

@@ -52,15 +52,6 @@ func streamEntryBytes(fields []string) int {
 	return bytes
 }
 
-// cutStreamField splits off the first field or value of what follows an entry's ID.
-func cutStreamField(s string) (field, rest string, ok bool) {
-	length, n := binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen32)]))
-	if n <= 0 || length > uint64(len(s)-n) {
-		return "", "", false
-	}
-	return s[n:][:length], s[n:][length:], true
-}
-
 // countStreamFields returns the number of fields and values of an entry, or 0 if it is malformed.
 func countStreamFields(entry string) (n int) {
 	for rest := entry[min(streamIDBytes, len(entry)):]; rest != ""; n++ {
@@ -70,7 +61,7 @@ func countStreamFields(entry string) (n int) {
 			continue
 		}
 		var ok bool
-		if _, rest, ok = cutStreamField(rest); !ok {
+		if _, rest, ok = cutEncoded(rest); !ok {
 			return 0
 		}
 	}
@@ -162,7 +153,7 @@ func (s stream) read(tx Tx, part indexSpan) (Reply, error) {
 		fields, rest := make([]Reply, n), entry[streamIDBytes:]
 		for j := range fields {
 			var field string
-			field, rest, _ = cutStreamField(rest)
+			field, rest, _ = cutEncoded(rest)
 			fields[j] = Bulk(field)
 		}
 		replies[i] = Array(decodeStreamID(entry).reply(), Array(fields...))

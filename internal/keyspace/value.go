@@ -27,19 +27,20 @@ const MaxElementBytes = 4 << 20
 
 // ElementCount returns the length of [Value.Elements] in constant time, and 0 for nil.
 func ElementCount(v Value) int {
-	if s, isStream := v.(stream); isStream {
-		return 1 + s.entries.len()
-	}
-	c, isCollection := v.(collection)
-	switch {
-	case v == nil:
+	switch v := v.(type) {
+	case nil:
 		return 0
-	case !isCollection:
-		return 1
-	case v.Type().Paired():
-		return 2 * c.Len()
+	case PackedValue:
+		return v.elementCount()
+	case stream:
+		return 1 + v.entries.len()
+	case collection:
+		if v.Type().Paired() {
+			return 2 * v.Len()
+		}
+		return v.Len()
 	}
-	return c.Len()
+	return 1
 }
 
 var (
@@ -77,6 +78,13 @@ func appendElements(v Value, t Type, elements []string) (Value, error) {
 		return v, nil
 	case len(elements) == 0, t.Paired() && len(elements)%2 != 0:
 		return nil, errElementCount
+	}
+	if p, isPacked := v.(PackedValue); isPacked {
+		unpacked, err := p.Unpack()
+		if err != nil {
+			return nil, err
+		}
+		v = unpacked
 	}
 	return t.row().appendElements(v, elements)
 }

@@ -52,6 +52,7 @@ const (
 	bitCountCost   Work = 1   // of a byte
 	bitFieldCost   Work = 300 // read and write a field of 64 bits
 	linearStepCost Work = 6   // pass an entry of a small dict
+	unpackCost     Work = 400 // build an element of a PackedValue; unlike in BuildCost, all fit into one leaf
 )
 
 // streamAppendCost is the cost of adding an entry to a stream, with its share of the leaf that it helps to fill.

@@ -32,6 +32,9 @@ func (d database) DB() int { return d.db }
 // Get implements keyspace.Tx.
 func (d database) Get(key string) keyspace.Entry {
 	k := d.lookup(key)
+	if d.command.Flags&keyspace.Opaque == 0 {
+		d.unpack(k)
+	}
 	revealsContent := d.command.Flags&keyspace.Write == 0 || d.command.Name == "getex"
 	if revealsContent && !k.dirty {
 		k.read = true

@@ -185,6 +185,20 @@ func (o *overlay) loadKey(key namedKey) *txKey {
 	return k
 }
 
+// unpack makes the value of a key one on which commands can run. A kvstore.Table returns small collections packed.
+func (o *overlay) unpack(k *txKey) {
+	packed, isPacked := k.Value.(keyspace.PackedValue)
+	if !isPacked || o.Charge(packed.UnpackCost()) != nil || o.Reserve(packed.Size()) != nil {
+		return
+	}
+	value, err := packed.Unpack()
+	if err != nil {
+		o.fail(err)
+		return
+	}
+	k.Value = value
+}
+
 func (o *overlay) addKey(k *txKey) {
 	o.keys = append(o.keys, k)
 	if len(o.keys) <= maxLinearKeys {

@@ -62,6 +62,7 @@ func (t *Table) ScanKeys(a *Application, db int, cursor uint64) (keys []string, 
 func (t *Table) KeyInfo(a *Application, db int, name string) KeyInfo {
 	d := database{t.newView(a), db}
 	k := d.lookup(name)
+	d.unpack(k)
 	info := KeyInfo{
 		DB: db, Name: name, IsSession: k.isSession, Value: k.Value, Owner: k.owner, Unreadable: k.unreadable,
 		ExpireAt: k.ExpireAt, EffectiveExpireAt: k.ExpireAt,

@@ -82,7 +82,7 @@ func (o *overlay) decodeSession(s Session) keyspace.Value {
 		return keyspace.String("")
 	}
 	o.decodedBytes += bytes
-	if o.Charge(keyspace.BuildCost(t, countElements(blob), 0)) != nil {
+	if o.Charge(keyspace.BuildCost(t, keyspace.CountEncoded(t, blob[1:]), 0)) != nil {
 		return keyspace.String("")
 	}
 	v := decodeValue(blob)

@@ -12,8 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The value of a session key is one blob: a byte with the keyspace.Type, then the string, or the elements, each after
-// its length as a varint. Its stored form is a compress.Value of that blob.
+// The value of a session key is one blob: a byte with the keyspace.Type, then the result of keyspace.AppendEncoded. Its
+// stored form is a compress.Value of that blob.
 const maxValueBlob = 1 + contract.MaxApplicationValueBytes
 
 // unreadableBit in the first byte of a blob marks a session value that the application's framework profile could not
@@ -38,13 +38,7 @@ func storedForm(v keyspace.Value, unreadable bool) compress.Value {
 
 func encodeValue(v keyspace.Value) []byte {
 	blob := append(make([]byte, 0, v.Size()), byte(v.Type()))
-	for element := range v.Elements() {
-		if v.Type() != keyspace.TypeString {
-			blob = binary.AppendUvarint(blob, uint64(len(element)))
-		}
-		blob = append(blob, element...)
-	}
-	return blob
+	return keyspace.AppendEncoded(blob, v)
 }
 
 // decodeValue returns the value of a blob, whose memory it shares, or nil if the blob is malformed.
@@ -52,46 +46,8 @@ func decodeValue(blob string) keyspace.Value {
 	if len(blob) == 0 || len(blob) > maxValueBlob {
 		return nil
 	}
-	t, data := blobValueType(blob[0]), blob[1:]
-	if t == keyspace.TypeString {
-		return keyspace.String(data)
-	}
-	elements := make([]string, 0, countElements(blob))
-	for data != "" {
-		element, rest, ok := cutElement(data)
-		if !ok {
-			return nil
-		}
-		elements = append(elements, element)
-		data = rest
-	}
-	v, _ := keyspace.AppendElements(nil, t, elements)
+	v, _ := keyspace.Decode(blobValueType(blob[0]), blob[1:])
 	return v
-}
-
-// cutElement splits the data of a blob after its first element. ok is false if that is malformed.
-func cutElement(data string) (element, rest string, ok bool) {
-	length, n := binary.Uvarint([]byte(data[:min(len(data), binary.MaxVarintLen64)]))
-	if n <= 0 || length > uint64(len(data)-n) {
-		return "", "", false
-	}
-	end := n + int(length)
-	return data[n:end], data[end:], true
-}
-
-// countElements returns the number of elements of a blob that is not empty, up to the first malformed one.
-func countElements(blob string) (count int) {
-	if blobValueType(blob[0]) == keyspace.TypeString {
-		return 1
-	}
-	for data := blob[1:]; data != ""; count++ {
-		_, rest, ok := cutElement(data)
-		if !ok {
-			break
-		}
-		data = rest
-	}
-	return count
 }
 
 // isValidValue reports whether a stored form may enter the state. It neither decompresses nor builds anything, so that

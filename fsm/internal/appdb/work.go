@@ -144,7 +144,7 @@ func (k *txKey) commitCost() (work keyspace.Work) {
 		work += sessionCommitCost // it is removed
 	}
 	if !k.storesSession() {
-		return work + plainCommitCost + keyspace.CopyCost(len(k.name))
+		return work + plainCommitCost + keyspace.CopyCost(len(k.name)) + keyspace.PackCost(k.Value)
 	}
 	work += sessionCommitCost + keyspace.CopyCost(len(k.name))
 	if _, isOpaque := k.Value.(*opaqueValue); isOpaque {

@@ -20,10 +20,12 @@ const (
 // bucket holds the items of a range of hashes in order. It is immutable.
 type bucket struct {
 	last [32]byte // the greatest hash of the range, which begins after that of the previous bucket
-	// records has the hash, the expiry, the name and the string value of each item.
+	// records has the hash, the expiry, the name and the string or packed value of each item.
 	records packed.List
-	// collections has the value of each item, or nil if that is a string. It is empty if all values are.
+	// collections has the value of each item, or nil if that is in its record. It is empty if all values are.
 	collections []keyspace.Value
+	// packedValues has bit i set if record i has a keyspace.PackedValue in place of a string.
+	packedValues uint32
 }
 
 func bucketLess(a, b *bucket) bool { return compareHashes(a.last, b.last) < 0 }
@@ -75,10 +77,12 @@ func (b *bucket) itemAt(i int) *Item {
 	it := &Item{Hash: readHash(&record)}
 	it.ExpireAt = int64(record.Number())
 	it.Name = record.Text()
-	if len(b.collections) > 0 {
+	switch {
+	case b.packedValues&(1<<i) != 0:
+		it.Value = keyspace.PackedValue(record.Text())
+	case len(b.collections) > 0 && b.collections[i] != nil:
 		it.Value = b.collections[i]
-	}
-	if it.Value == nil {
+	default:
 		it.Value = keyspace.String(record.Text())
 	}
 	return it
@@ -117,21 +121,28 @@ func (b *bucket) halves() (lower, upper *bucket) {
 
 // bucketBuilder builds one bucket. The zero value is empty.
 type bucketBuilder struct {
-	records     packed.Builder
-	collections [packed.MaxRecords]keyspace.Value
+	records      packed.Builder
+	collections  [packed.MaxRecords]keyspace.Value
+	packedValues uint32
 }
 
 func (b *bucketBuilder) add(it *Item) {
-	text, isString := it.Value.(keyspace.String)
-	if !isString {
-		b.collections[b.records.Len()] = it.Value
+	var text string
+	switch value := keyspace.Pack(it.Value).(type) {
+	case keyspace.String:
+		text = string(value)
+	case keyspace.PackedValue:
+		text = string(value)
+		b.packedValues |= 1 << b.records.Len()
+	default:
+		b.collections[b.records.Len()] = value
 	}
 	for i := 0; i < len(it.Hash); i += wordBytes {
 		b.records.AddNumber(binary.BigEndian.Uint64(it.Hash[i:]))
 	}
 	b.records.AddNumber(uint64(it.ExpireAt))
 	b.records.AddText(it.Name)
-	b.records.AddText(string(text))
+	b.records.AddText(text)
 	b.records.EndRecord()
 }
 
@@ -140,12 +151,14 @@ func (b *bucketBuilder) copyFrom(from *bucket, start, end int) {
 	if len(from.collections) > 0 {
 		copy(b.collections[b.records.Len():], from.collections[start:end])
 	}
+	packedValues := (from.packedValues & (1<<end - 1)) >> start
+	b.packedValues |= packedValues << b.records.Len()
 	b.records.CopyRecords(&from.records, start, end)
 }
 
 func (b *bucketBuilder) bucket(last [32]byte) *bucket {
 	collections := b.collections[:b.records.Len()]
-	built := &bucket{last: last, records: b.records.List()}
+	built := &bucket{last: last, records: b.records.List(), packedValues: b.packedValues}
 	if slices.ContainsFunc(collections, func(v keyspace.Value) bool { return v != nil }) {
 		built.collections = make([]keyspace.Value, len(collections))
 		copy(built.collections, collections)

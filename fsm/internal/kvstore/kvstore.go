@@ -1,8 +1,8 @@
 // Package kvstore stores the plain keys of one database, ordered by hash and by expiry. Both orders depend on the
 // content alone, so all replicas scan, expire and evict alike.
 //
-// Neighbouring keys share one packed bucket, so that a key with a short name and a short string value is no object of
-// its own for the garbage collector.
+// Neighbouring keys share one packed bucket, so that a key with a short name and a short value is no object of its own
+// for the garbage collector.
 package kvstore
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/packed"
 )
 
-// Item is a key with its content. In one that a Table has returned, short strings share the memory of a whole bucket;
-// see packed.Detach.
+// Item is a key with its content. In one that a Table has returned, the value is the result of keyspace.Pack, and
+// short strings share the memory of a whole bucket; see packed.Detach.
 type Item struct {
 	Hash [32]byte
 	Name string

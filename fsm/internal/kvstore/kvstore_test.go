@@ -29,13 +29,17 @@ func randomHash(random *rand.Rand) (hash [32]byte) {
 	return hash
 }
 
-// randomItem returns an item with inline or long strings, or with a collection. Many have the same expiry.
+// randomItem returns an item with inline or long strings, or with a packed or an unpacked collection. Many have the
+// same expiry.
 func randomItem(random *rand.Rand) kvstore.Item {
 	text := func() string { return strings.Repeat(fmt.Sprint(random.IntN(10)), random.IntN(100)) }
 	it := kvstore.Item{Hash: randomHash(random), Name: text()}
 	it.ExpireAt = random.Int64N(4)
 	it.Value = keyspace.String(text())
-	if random.IntN(10) == 0 {
+	switch random.IntN(10) {
+	case 0:
+		it.Value = keyspace.Hash{}.With("field", strings.Repeat("large", 1000))
+	case 1, 2:
 		it.Value = keyspace.Hash{}.With("field", text())
 	}
 	return it
@@ -55,7 +59,9 @@ func TestTable_MatchesMap(t *testing.T) {
 		for range 1000 {
 			it := randomItem(random)
 			wantOld := want[it.Hash]
-			want[it.Hash] = it
+			stored := it
+			stored.Value = keyspace.Pack(it.Value)
+			want[it.Hash] = stored
 			if random.IntN(100) < deletedPercent {
 				it.Value = nil
 				delete(want, it.Hash)
