@@ -195,7 +195,8 @@ func (o pressureOptions) measureCase(
 	if err = errors.Join(err, memoryErr, bystanderErr); err != nil {
 		return err
 	}
-	return await(ctx, p.servers, func(ctx context.Context) error { // a node may still be closing the caller's connections
+	// A node may still be closing the caller's connections.
+	return await(ctx, p.servers, func(ctx context.Context) error {
 		lastTerm, err := p.term(ctx)
 		row.Elections = lastTerm - firstTerm
 		return err

@@ -70,8 +70,9 @@ func pressureCases() []pressureCase {
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
 		{name: "mixed-requests", connections: 9000, noControl: true, prepare: mixedRequests},
 		{name: "all-callers", connections: 9000, noControl: true, prepare: allCallers},
-		{name: "all-callers-large-heap", connections: 9000, noControl: true, prepare: allCallersWithLargeHeap},
-		{name: "all-callers-many-keys", connections: 9000, noControl: true, prepare: allCallersWithManyKeys},
+		{name: "all-callers-large-heap", connections: 9000, noControl: true, prepare: allCallersAfter(fillLargeSets)},
+		{name: "all-callers-many-keys", connections: 9000, noControl: true, prepare: allCallersAfter(fillTinySets)},
+		{name: "all-callers-many-objects", connections: 9000, noControl: true, prepare: allCallersAfter(fillSortedSets)},
 	}
 }
 
@@ -129,24 +130,52 @@ func fillCollection(ctx context.Context, p *target, n int, name, key string, ele
 	return nil
 }
 
-// fillTinySets stores a million sets of one member. Each is two objects for the garbage collector.
-func fillTinySets(ctx context.Context, p *target) error {
-	const keys, perPipeline = 1_000_000, 1000
+// fillKeys runs one command for each of n keys.
+func fillKeys(ctx context.Context, p *target, n int, args func(key int) []any) error {
+	const perPipeline = 1000
 	conn, err := p.dialRedis(ctx, 0)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	for first := 0; first < keys; first += perPipeline {
+	for first := 0; first < n; first += perPipeline {
 		commands := make([]command, perPipeline)
 		for i := range commands {
-			commands[i].args = []any{"SADD", first + i, "member"}
+			commands[i].args = args(first + i)
 		}
 		if err := conn.send(ctx, commands, 0); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// fillLargeSets stores millions of small elements.
+func fillLargeSets(ctx context.Context, p *target) error {
+	const sets, members = 5, 1_000_000
+	for i := range sets {
+		if err := fillCollection(ctx, p, members, "SADD", fmt.Sprint("members", i), member); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fillTinySets stores a million sets of one member.
+func fillTinySets(ctx context.Context, p *target) error {
+	return fillKeys(ctx, p, 1_000_000, func(key int) []any { return []any{"SADD", key, "member"} })
+}
+
+// fillSortedSets takes about as much of the quota as fillTinySets, with the most objects for the garbage collector:
+// each sorted set is just too large to be packed, and has one member that is too long for its leaf.
+func fillSortedSets(ctx context.Context, p *target) error {
+	return fillKeys(ctx, p, 300_000, func(key int) []any {
+		args := []any{"ZADD", key, 0, strings.Repeat("m", 65)}
+		for i := range 8 {
+			args = append(args, scoredMember(i)...)
+		}
+		return args
+	})
 }
 
 func member(i int) []any       { return []any{i} }
@@ -518,20 +547,12 @@ func allCallers(ctx context.Context, p *target) (callerFactory, error) {
 	return func(nth int) *caller { return kinds[nth%len(kinds)](nth / len(kinds)) }, nil
 }
 
-func allCallersWithManyKeys(ctx context.Context, p *target) (callerFactory, error) {
-	if err := fillTinySets(ctx, p); err != nil {
-		return nil, err
-	}
-	return allCallers(ctx, p)
-}
-
-// allCallersWithLargeHeap first stores millions of small elements, which must not make garbage collections long.
-func allCallersWithLargeHeap(ctx context.Context, p *target) (callerFactory, error) {
-	const sets, members = 5, 1_000_000
-	for i := range sets {
-		if err := fillCollection(ctx, p, members, "SADD", fmt.Sprint("members", i), member); err != nil {
+// allCallersAfter is allCallers for an application that has stored data, which must not make garbage collections long.
+func allCallersAfter(fill func(context.Context, *target) error) func(context.Context, *target) (callerFactory, error) {
+	return func(ctx context.Context, p *target) (callerFactory, error) {
+		if err := fill(ctx, p); err != nil {
 			return nil, err
 		}
+		return allCallers(ctx, p)
 	}
-	return allCallers(ctx, p)
 }
