@@ -58,7 +58,7 @@ func (p PackedValue) Unpack() (Value, error) { return Decode(p.Type(), p.data())
 
 // UnpackCost returns the cost of Unpack.
 func (p PackedValue) UnpackCost() Work {
-	return Work(p.elementCount())*unpackCost + BuildCost(p.Type(), 0, len(p))
+	return unpackCost + Work(p.elementCount())*unpackElementCost + BuildCost(p.Type(), 0, len(p))
 }
 
 // Type implements [Value].

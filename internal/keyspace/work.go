@@ -52,11 +52,16 @@ const (
 	bitCountCost   Work = 1   // of a byte
 	bitFieldCost   Work = 300 // read and write a field of 64 bits
 	linearStepCost Work = 6   // pass an entry of a small dict
-	unpackCost     Work = 400 // build an element of a PackedValue; unlike in BuildCost, all fit into one leaf
 )
 
 // streamAppendCost is the cost of adding an entry to a stream, with its share of the leaf that it helps to fill.
 const streamAppendCost Work = 600
+
+// The costs of unpacking a PackedValue. An element costs less than in BuildCost, because all fit into one leaf.
+const (
+	unpackCost        Work = 500
+	unpackElementCost Work = 200
+)
 
 // CopyCost returns the cost of allocating and copying bytes once.
 func CopyCost(bytes int) Work { return Work(bytes) / 2 }
