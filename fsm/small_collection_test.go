@@ -8,20 +8,13 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
-
-func liveObjects() int64 {
-	runtime.GC()
-	runtime.GC() // sync.Pool keeps its objects for one cycle
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapObjects)
-}
 
 // The time of a garbage collection grows with the number of objects. The test is not parallel, because it counts them.
 func TestSmallCollections_TakeAtMostOneObjectEach(t *testing.T) {
 	const keys = 2000
-	const maxBucketObjects = keys / 2
+	const minBucketObjects, maxBucketObjects = keys / 24, keys / 2 // fewer would mean that FLUSHDB has not freed them
 	long := strings.Repeat("x", 65)
 	for _, add := range []string{"sadd %d %s", "rpush %d %s", "hset %d f %s", "zadd %d 1 %s", "xadd %d * f %s"} {
 		for element, maxObjects := range map[string]int64{"x": maxBucketObjects, long: maxBucketObjects + keys} {
@@ -32,10 +25,11 @@ func TestSmallCollections_TakeAtMostOneObjectEach(t *testing.T) {
 			for i := range keys {
 				a.doAll(fmt.Sprintf(add, i, element))
 			}
-			before := liveObjects()
+			before := testutil.LiveHeapObjects()
 			a.doAll("flushdb")
-			if got := before - liveObjects(); got > maxObjects {
-				t.Errorf("%q with %d bytes: %d keys take %d objects, want at most %d", add, len(element), keys, got, maxObjects)
+			if got := before - testutil.LiveHeapObjects(); got < minBucketObjects || got > maxObjects {
+				t.Errorf("%q with %d bytes: %d keys take %d objects, want %d to %d",
+					add, len(element), keys, got, minBucketObjects, maxObjects)
 			}
 			runtime.KeepAlive(a)
 		}

@@ -3,12 +3,16 @@ package testutil
 import "runtime"
 
 // LiveHeapBytes returns the size of the reachable objects of the process. Its callers must not be parallel tests.
-func LiveHeapBytes() int64 {
+func LiveHeapBytes() int64 { return int64(statsAfterCollection().HeapAlloc) }
+
+// LiveHeapObjects is LiveHeapBytes for the number of those objects.
+func LiveHeapObjects() int64 { return int64(statsAfterCollection().HeapObjects) }
+
+func statsAfterCollection() (stats runtime.MemStats) {
 	runtime.GC()
 	runtime.GC() // sync.Pool keeps its objects for one cycle
-	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
+	return stats
 }
 
 // ReleasedBytes returns the size of the objects that release makes unreachable. Unlike the growth of LiveHeapBytes
