@@ -80,7 +80,7 @@ func formatQuota(bytes int64) string {
 	return strconv.FormatInt(bytes, 10) + " " + units[0]
 }
 
-// parseQuotaFields sets the settings of quotaFields in a.
+// parseQuotaFields returns the change that the fields of quotaFields describe.
 func parseQuotaFields(req *adminRequest) (ch session.ApplicationChange, _ error) {
 	text := strings.TrimSpace(req.form.Get(fieldQuota))
 	bytes, err := humanize.ParseBytes(text)
