@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -31,6 +32,36 @@ func TestSessionKey_ExpiresAfterTTLAndWindow(t *testing.T) {
 	a.wantText(1, "")
 	a.done(setText(1, "again", "shop/ann")) // a timeout leaves no tombstone
 	a.wantText(1, "again")
+}
+
+func TestSessionKey_LateScriptKeepsAbsoluteExpiry(t *testing.T) {
+	t.Parallel()
+	const delayMS = 700
+	scriptMS := newShop(t, fsm.Options{}).clock
+	at := strconv.FormatInt(scriptMS+30_000, 10)
+	for _, c := range []struct {
+		op      *fsmpb.Operation
+		key     int
+		wantTTL int64
+	}{
+		{operation("pexpireat", sessionKey(1), at), 1, 30_000 - delayMS},
+		{operation("getex", sessionKey(1), "pxat", at), 1, 30_000 - delayMS},
+		{operation("set", sessionKey(2), "ex", "PXAT", at), 2, 30_000 - delayMS},
+		{operation("copy", sessionKey(1), sessionKey(2)), 2, 60_000 - delayMS},
+		{operation("pexpire", sessionKey(1), "30000"), 1, 30_000},
+		{operation("getex", sessionKey(1), "EX", "30"), 1, 30_000},
+		{operation("set", sessionKey(2), "cart", "px", "30000"), 2, 30_000},
+	} {
+		a := newShop(t, fsm.Options{})
+		a.done(setText(1, "cart", "shop/ann"))
+		a.clock += delayMS
+		tx := transaction(2, c.op)
+		tx.NowMs = scriptMS
+		a.must(transact(&fsmpb.Transact{Caller: callerKey(a.key), Transactions: []*fsmpb.Transaction{tx}}))
+		if got := a.exec(operation("pttl", sessionKey(c.key))).Replies[0].Int; got != c.wantTTL {
+			t.Errorf("%s %q: PTTL is %d, want %d", c.op.Name, c.op.Args, got, c.wantTTL)
+		}
+	}
 }
 
 func TestSessionKey_RenameKeepsIdentity(t *testing.T) {

@@ -82,6 +82,7 @@ func (d database) Put(key string, e keyspace.Entry) {
 	changesTTL := k.Value == nil || e.ExpireAt != k.ExpireAt
 	if changesTTL || (k.isSession && d.setsTTL()) {
 		k.renewed = true
+		k.hasRelativeExpiry = d.setsRelativeExpiry()
 	}
 	d.write(k, key, e)
 }
@@ -98,9 +99,26 @@ func (d database) setsTTL() bool {
 	case "expire", "pexpire", "expireat", "pexpireat", "setex", "psetex", "getex":
 		return true
 	case "set":
-		return !slices.ContainsFunc(d.args[2:], func(option string) bool { return strings.EqualFold(option, "keepttl") })
+		return !hasOption(d.args[2:], "keepttl")
 	}
 	return false
+}
+
+// setsRelativeExpiry reports whether the running command gives an expiry as a duration, not as a time.
+func (d database) setsRelativeExpiry() bool {
+	switch d.command.Name {
+	case "expire", "pexpire", "setex", "psetex":
+		return true
+	case "set":
+		return hasOption(d.args[2:], "ex") || hasOption(d.args[2:], "px")
+	case "getex":
+		return hasOption(d.args[1:], "ex") || hasOption(d.args[1:], "px")
+	}
+	return false
+}
+
+func hasOption(options []string, name string) bool {
+	return slices.ContainsFunc(options, func(option string) bool { return strings.EqualFold(option, name) })
 }
 
 func (d database) write(k *txKey, key string, e keyspace.Entry) {
@@ -129,6 +147,7 @@ func (d database) Rename(from, to string) {
 	target.owner, target.unreadable = source.owner, source.hasUnknownOwner()
 	target.unparsed = source.isUnparsedSource()
 	target.renewed, target.continues = source.renewed, source.continues
+	target.hasRelativeExpiry = source.hasRelativeExpiry
 	source.clear()
 	source.continues = nil
 }

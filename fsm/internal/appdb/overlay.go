@@ -97,6 +97,9 @@ type txKey struct {
 	tombstone     *tombstone
 	suppressed    *suppressedWrite // nil = none
 	stored        compress.Value   // the stored form of the value, during commit
+
+	// hasRelativeExpiry means that the command which renewed the key gave a duration. See overlay.newTTL.
+	hasRelativeExpiry bool
 }
 
 // hasUnknownOwner reports whether the user would be unknown if this content were copied to a session key. That is so

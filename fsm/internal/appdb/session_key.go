@@ -228,11 +228,20 @@ func (o *overlay) content(k *txKey) Content {
 	case !k.renewed && k.continues != nil:
 		c.Timer = k.continues.timer
 	default:
-		ttlMS := min(max(k.ExpireAt-o.now, 1), contract.MaxSessionKeyTTL.Milliseconds())
-		c.Timer = Timer{UsedMS: o.t.env.ClockMS, TTLMS: ttlMS}
+		c.Timer = Timer{UsedMS: o.t.env.ClockMS, TTLMS: o.newTTL(k)}
 		c.HasNewTTL = true
 	}
 	return c
+}
+
+// newTTL returns the milliseconds from the commit to the expiry of a session key. A script commits after the time that
+// it saw. A duration then starts at the commit, so that later renewals find the same TTL. A time stays as it is.
+func (o *overlay) newTTL(k *txKey) int64 {
+	startMS := o.t.env.ClockMS
+	if k.hasRelativeExpiry {
+		startMS = o.now
+	}
+	return min(max(k.ExpireAt-startMS, 1), contract.MaxSessionKeyTTL.Milliseconds())
 }
 
 func (o *overlay) updateSession(k *txKey) {
