@@ -142,31 +142,37 @@ type absentFollower struct {
 	release func()
 }
 
-func newAbsentFollower(t *testing.T) absentFollower {
+func threeNodesWithShortLog(t *testing.T, faults transport.FaultInjector) []*node {
 	t.Helper()
-	held := &heldSnapshots{release: make(chan struct{})}
 	nodes := threeNodes(t, nil)
 	for _, n := range nodes {
 		n.kill()
-		n.raft = held
+		n.raft = faults
 		n.cfg.TrailingBytes = 256 // the minimum of 64 entries, and some hundreds for a catch-up
 		n.reopen()
 		n.start()
 	}
 	waitReady(t, nodes...)
+	return nodes
+}
+
+func newAbsentFollower(t *testing.T) absentFollower {
+	t.Helper()
+	held := &heldSnapshots{release: make(chan struct{})}
+	nodes := threeNodesWithShortLog(t, held)
 	away := others(nodes, leaderOf(t, nodes...))[0]
 	c := absentFollower{away, others(nodes, away), held, sync.OnceFunc(func() { close(held.release) })}
 	away.kill()
-	c.writeAndCompact(t)
+	writeAndCompact(t, c.rest)
 	return c
 }
 
-func (c absentFollower) writeAndCompact(t *testing.T) (index uint64) {
+func writeAndCompact(t *testing.T, nodes []*node) (index uint64) {
 	t.Helper()
 	for v := range uint64(100) {
-		index = write(t, v, c.rest...)
+		index = write(t, v, nodes...)
 	}
-	for _, n := range c.rest {
+	for _, n := range nodes {
 		if err := errors.Join(n.WaitApplied(t.Context(), index), n.Snapshot(t.Context())); err != nil {
 			t.Fatal(err)
 		}
@@ -208,7 +214,7 @@ func TestSnapshot_KeepsLogForFollowerThatInstallsOne(t *testing.T) {
 	away.reopen()
 	away.start()
 	testutil.Eventually(t, "the leader sends a snapshot", func() bool { return held.count.Load() > 0 })
-	index := c.writeAndCompact(t)
+	index := writeAndCompact(t, c.rest)
 	sent := held.count.Load()
 	c.release()
 	if err := away.WaitApplied(t.Context(), index); err != nil {
@@ -219,6 +225,49 @@ func TestSnapshot_KeepsLogForFollowerThatInstallsOne(t *testing.T) {
 	}
 	if got := held.count.Load(); got != sent {
 		t.Errorf("the follower needed %d more snapshots", got-sent)
+	}
+}
+
+// heldAppends counts the snapshots that a leader sends. Once follower is set, it delays the entries for that node until
+// release is closed.
+type heldAppends struct {
+	follower  atomic.Pointer[string]
+	release   chan struct{}
+	snapshots atomic.Int32
+}
+
+func (h *heldAppends) Request(m transport.Message) error {
+	if m.Kind == transport.KindSnapshot {
+		h.snapshots.Add(1)
+	}
+	if id := h.follower.Load(); id != nil && string(m.ToID) == *id && m.Kind == transport.KindAppendEntries {
+		<-h.release
+	}
+	return nil
+}
+
+func (*heldAppends) Response(transport.Message) error { return nil }
+
+// The follower has all entries of the previous snapshot, like one that has just installed it.
+func TestSnapshot_KeepsLogForFollowerThatLags(t *testing.T) {
+	t.Parallel()
+	held := &heldAppends{release: make(chan struct{})}
+	release := sync.OnceFunc(func() { close(held.release) })
+	defer release()
+	nodes := threeNodesWithShortLog(t, held)
+	leader := leaderOf(t, nodes...)
+	behind, term := others(nodes, leader)[0], leader.Term()
+	held.follower.Store(new(behind.NodeID()))
+	index := writeAndCompact(t, others(nodes, behind))
+	release()
+	if err := behind.WaitApplied(t.Context(), index); err != nil {
+		t.Fatal(err)
+	}
+	if behind.Term() != term {
+		t.Skip("an election interrupted the catch-up, and the new leader had compacted its log as a follower")
+	}
+	if got := held.snapshots.Load(); got != 0 {
+		t.Errorf("the follower needed %d snapshots, want 0", got)
 	}
 }
 

@@ -40,7 +40,7 @@ func ResignLeadership(ctx context.Context, c *Cluster) error { return c.transfer
 
 // KeepsLogForCatchUp reports whether Raft's next compaction would keep more than the usual trailing log.
 func KeepsLogForCatchUp(c *Cluster) bool {
-	return c.raft.Load().ReloadableConfig().TrailingLogs > 2*c.store.SnapshotTrigger().TrailingLogs()
+	return c.raft.Load().ReloadableConfig().TrailingLogs > 2*c.store.SnapshotTrigger().TrailingLogs(0)
 }
 
 // BeginRemoval writes only the tombstone of a member, like a leader that fails during the removal.

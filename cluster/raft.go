@@ -127,7 +127,7 @@ func (c *Cluster) raftConfig() *raft.Config {
 	rc.Logger = newRaftLogger(c.ctx, c.log, "raft")
 	// snapshotLoop triggers snapshots by bytes and commands, so disable Raft's entry threshold.
 	rc.SnapshotThreshold = math.MaxInt64
-	rc.TrailingLogs = c.store.SnapshotTrigger().TrailingLogs()
+	rc.TrailingLogs = c.store.SnapshotTrigger().TrailingLogs(0)
 	return rc
 }
 
@@ -271,27 +271,23 @@ func (c *Cluster) awaitSnapshot(r *raft.Raft, snapshot raft.Future) error {
 }
 
 func (c *Cluster) updateTrailingLogs(r *raft.Raft) error {
-	if c.hasFollowerCatchingUp(r) {
-		return c.reloader.SetTrailingLogs(c.store.SnapshotTrigger().TrailingLogsForCatchUp())
-	}
-	return c.reloader.SetTrailingLogs(c.store.SnapshotTrigger().TrailingLogs())
+	return c.reloader.SetTrailingLogs(c.store.SnapshotTrigger().TrailingLogs(c.followerLag(r)))
 }
 
-// hasFollowerCatchingUp reports whether this node leads a reachable follower that lacks entries of the newest snapshot.
-func (c *Cluster) hasFollowerCatchingUp(r *raft.Raft) bool {
+// followerLag returns the entries that the slowest reachable follower has not acknowledged; 0 unless this node leads.
+func (c *Cluster) followerLag(r *raft.Raft) (entries uint64) {
 	if r.State() != raft.Leader {
-		return false
+		return 0
 	}
-	term, snapshot := r.CurrentTerm(), lastSnapshotIndex(r)
+	term, last := r.CurrentTerm(), r.LastIndex()
 	for _, s := range c.raftServers() {
 		if string(s.ID) == c.NodeID() || c.transport.IsUnreachable(s.ID, term) {
 			continue
 		}
-		if acked, _ := c.transport.LastAcked(s.ID, term); acked < snapshot {
-			return true
-		}
+		acked, _ := c.transport.LastAcked(s.ID, term)
+		entries = max(entries, last-min(last, acked))
 	}
-	return false
+	return entries
 }
 
 // lastLogPosition returns the index and term of the last log entry.

@@ -127,16 +127,16 @@ func TestSpace_NearlyFullDiskCompactsEarly(t *testing.T) {
 	store(t, s, logs)
 	trigger := s.SnapshotTrigger()
 	s.MeasureSpace()
-	usual := trigger.TrailingLogs()
+	usual := trigger.TrailingLogs(0)
 	if trigger.ShouldSnapshot() {
 		t.Error("8 MiB of log trigger a snapshot on an empty disk")
 	}
 
 	free.Store(120 << 20)
 	s.MeasureSpace()
-	if !trigger.ShouldSnapshot() || trigger.TrailingLogs() > usual/8 {
+	if !trigger.ShouldSnapshot() || trigger.TrailingLogs(0) > usual/8 {
 		t.Errorf("snapshot %v with %d trailing entries, want true with at most %d",
-			trigger.ShouldSnapshot(), trigger.TrailingLogs(), usual/8)
+			trigger.ShouldSnapshot(), trigger.TrailingLogs(0), usual/8)
 	}
 	sink := begin(t, s, 1000, 1)
 	if got := listed(t, s); !slices.Equal(got, []uint64{2}) {

@@ -14,7 +14,7 @@ const (
 	maxTrailing = 1 << 20
 )
 
-// catchUpFactor multiplies Config.TrailingBytes while a follower catches up. The default then gives 512 MiB, which
+// catchUpFactor times Config.TrailingBytes bounds the log that is kept for a follower. The default gives 512 MiB, which
 // fits into the spare GiB that docs/sizing.md asks for.
 const catchUpFactor = 16
 
@@ -95,14 +95,11 @@ func (t *SnapshotTrigger) ShouldSnapshot() bool {
 		(float64(t.since.bytes) >= share*float64(t.maxBytes) || float64(t.since.commands) >= share*float64(t.maxCommands))
 }
 
-// TrailingLogs returns how many entries to retain before a snapshot (raft.ReloadableConfig.TrailingLogs), so that they
-// hold about Config.TrailingBytes. Apply it before each compaction.
-func (t *SnapshotTrigger) TrailingLogs() uint64 { return t.entriesOf(t.trailingBytes) }
-
-// TrailingLogsForCatchUp is TrailingLogs for a leader with a follower that is catching up, such as from a snapshot. The
-// follower needs all entries since that snapshot, or it must start again with the next one.
-func (t *SnapshotTrigger) TrailingLogsForCatchUp() uint64 {
-	return t.entriesOf(catchUpFactor * t.trailingBytes)
+// TrailingLogs returns how many entries a compaction retains (raft.ReloadableConfig.TrailingLogs): the last lag entries,
+// which a follower still needs, and about Config.TrailingBytes in addition. Together they hold at most catchUpFactor
+// times that. A follower that finds its next entry compacted must install a snapshot.
+func (t *SnapshotTrigger) TrailingLogs(lag uint64) uint64 {
+	return min(t.entriesOf(t.trailingBytes)+lag, t.entriesOf(catchUpFactor*t.trailingBytes))
 }
 
 // entriesOf returns how many trailing entries hold about that many bytes, or fewer on a nearly full disk.

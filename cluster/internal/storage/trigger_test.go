@@ -170,15 +170,21 @@ func TestTrailingLogs_LimitedInBytes(t *testing.T) {
 	s := open(t, cfg)
 	defer closeStore(t, s)
 	sized(t, s, 1, 2000, 100)
-	if got := s.SnapshotTrigger().TrailingLogs(); got < 10_000 || got > 10_600 {
+	if got := s.SnapshotTrigger().TrailingLogs(0); got < 10_000 || got > 10_600 {
 		t.Errorf("%d entries of 100 bytes for 1 MiB", got)
 	}
+	if got := s.SnapshotTrigger().TrailingLogs(500) - s.SnapshotTrigger().TrailingLogs(0); got != 500 {
+		t.Errorf("%d more entries for a follower that lacks 500", got)
+	}
+	if got := s.SnapshotTrigger().TrailingLogs(1 << 30); got < 160_000 || got > 170_000 {
+		t.Errorf("%d entries of 100 bytes for a follower that lacks all, want those of 16 MiB", got)
+	}
 	sized(t, s, 2001, 4000, 1000) // larger entries quickly lower the count
-	if got := s.SnapshotTrigger().TrailingLogs(); got < 1000 || got > 1100 {
+	if got := s.SnapshotTrigger().TrailingLogs(0); got < 1000 || got > 1100 {
 		t.Errorf("%d entries of 1,000 bytes for 1 MiB", got)
 	}
 	sized(t, s, 4001, 4020, 2<<20)
-	if got := s.SnapshotTrigger().TrailingLogs(); got != 64 {
+	if got := s.SnapshotTrigger().TrailingLogs(0); got != 64 {
 		t.Errorf("%d entries of 2 MiB, want the least", got)
 	}
 }
@@ -191,7 +197,7 @@ func TestTrailingLogs_CountLargeEntriesBeforeSmallOnes(t *testing.T) {
 	defer closeStore(t, s)
 	sized(t, s, 1, 100, 100_000)
 	sized(t, s, 101, 2100, 100)
-	if got := s.SnapshotTrigger().TrailingLogs(); got != 2008 {
+	if got := s.SnapshotTrigger().TrailingLogs(0); got != 2008 {
 		t.Errorf("got %d entries, want the 2,000 small ones and 8 of 100 kB", got)
 	}
 }
@@ -200,7 +206,7 @@ func TestTrailingLogs_EmptyLog(t *testing.T) {
 	t.Parallel()
 	s := open(t, config(t, storage.LogStoreBoltDB))
 	defer closeStore(t, s)
-	if got := s.SnapshotTrigger().TrailingLogs(); got != 1<<20 {
+	if got := s.SnapshotTrigger().TrailingLogs(0); got != 1<<20 {
 		t.Errorf("%d entries, want the most", got)
 	}
 }
