@@ -36,6 +36,16 @@ func (l Load) Cost() time.Duration {
 	return time.Duration(l.Commands)*costPerCommand + time.Duration(l.Bytes)*costPerByte + l.Work
 }
 
+// replicaCostPerByte is the time that a busy replica needs to receive and store a byte. It is slightly below the work
+// that the saves of sessions declare, so it matters only for large values that are cheap to apply.
+const replicaCostPerByte = 20 * time.Nanosecond
+
+// ReplicaWork returns the time that FlowControl charges for the load: that of applying it, or of replicating its bytes
+// if that takes longer.
+func (l Load) ReplicaWork() time.Duration {
+	return max(l.Work, time.Duration(l.Bytes)*replicaCostPerByte)
+}
+
 type workKey struct{}
 
 // WithWork declares the CPU time that applying a command takes beyond the handling of its bytes, for a Submit with the

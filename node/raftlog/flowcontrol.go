@@ -33,7 +33,7 @@ func (f *flowController) chargeEntry(ctx context.Context, items []*batchSubmissi
 		if item.load.Work > batching.MaxEntryWork { // or the reads at a follower would wait for a window of these
 			charge = f.ChargeAndHold
 		}
-		charge(ctx, item.group, item.load.Work, func(ctx context.Context) {
+		charge(ctx, item.group, item.load.ReplicaWork(), func(ctx context.Context) {
 			select {
 			case <-item.done:
 				f.awaitFollowers(ctx, item.index)

@@ -14,6 +14,7 @@ type simulatedLeader struct {
 	inbox *raftlog.Inbox
 	flow  *raftlog.FlowController
 
+	batch      []byte // of each write
 	slowdown   time.Duration
 	index      uint64
 	followerAt time.Time     // when the follower will have applied all entries
@@ -36,7 +37,7 @@ func newSimulatedLeader(slowdown time.Duration) *simulatedLeader {
 func (l *simulatedLeader) write(ctx context.Context, group string, work time.Duration) (held time.Duration) {
 	l.index++
 	r := request(1, 1, l.index, l.index)
-	r.Group, r.WorkNs = group, int64(work)
+	r.Group, r.WorkNs, r.Batch = group, int64(work), l.batch
 	l.inbox.Submit("a", r)
 	submitted := time.Now()
 	entry := l.inbox.Take()
@@ -104,6 +105,23 @@ func TestFlowControl_StuckFollowerHoldsOnlyHeavyGroup(t *testing.T) {
 		}
 		if held := l.write(t.Context(), "heavy", time.Millisecond); held == 0 || held > time.Second {
 			t.Errorf("the heavy group was held for %v, want up to a fifth of the request timeout", held)
+		}
+	})
+}
+
+// Large values are cheap to apply, but a follower must also receive them.
+func TestFlowControl_HoldsGroupForItsBytes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newSimulatedLeader(1_000_000)
+		defer l.flow.Wait()
+		l.batch = make([]byte, 200_000)
+		written := 0
+		for started := time.Now(); time.Since(started) < time.Minute; written += len(l.batch) {
+			l.write(t.Context(), "large", 200*time.Microsecond)
+		}
+		if rate := float64(written) / 60e6; rate < 2.4 || rate > 2.7 {
+			t.Errorf("beside a stuck follower, the group wrote %.1f MB/s, want 2.5", rate)
 		}
 	})
 }
