@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -337,6 +338,29 @@ func TestMemoryBudget_ApplicationPaysForNamesOfItsUsers(t *testing.T) {
 		if after := a.m.UserMemoryUsage(); after > before {
 			t.Errorf("realm %q: the usage of the users' memory rose from %v to %v", realm, before, after)
 		}
+	}
+}
+
+func TestMemoryBudget_ScriptsHaveRoomWithinFullQuota(t *testing.T) {
+	t.Parallel()
+	a := newSmallShopInRealm(t, "")
+	random := rand.NewChaCha8([32]byte{})
+	text := make([]byte, 16<<10)
+	for n := 1; ; n++ {
+		random.Read(text)
+		if a.exec(setText(n, string(text), "shop/ann")).Err != nil {
+			break
+		}
+	}
+	scripts := 0
+	for a.exec(fsm.LoadScriptOperation(fmt.Sprintf("%040d", scripts), string(text))).Err == nil {
+		scripts++
+	}
+	if scripts < 10 {
+		t.Errorf("after its sessions got OOM, the application could load %d scripts of 16 KiB", scripts)
+	}
+	if shop, _ := a.m.Application("shop"); shop.Usage.MemoryBytes > shop.Usage.QuotaBytes {
+		t.Errorf("the application holds %d bytes with a quota of %d", shop.Usage.MemoryBytes, shop.Usage.QuotaBytes)
 	}
 }
 

@@ -309,7 +309,7 @@ func TestApplications_ShowMemoryAndIncidents(t *testing.T) {
 		nodetest.SaveSession(t, h.service, made.Key, fmt.Sprint(i), "")
 	}
 	full, _, err := h.service.GetApplication(t.Context(), contract.Call{Operator: true}, "shop")
-	if err != nil || full.Usage.MemoryBytes < 62<<10 {
+	if err != nil || full.Usage.MemoryBytes < 58<<10 { // keys may fill 60 KiB
 		t.Fatalf("got %+v, %v; want a quota that is nearly used up", full.Usage, err)
 	}
 	used := humanize.IBytes(uint64(full.Usage.MemoryBytes))

@@ -147,6 +147,18 @@ func (g *memoryGrowth) addPlain(db int, bytes int64) {
 	}
 }
 
+// maxInternalReserveBytes bounds the end of a quota that only watches and scripts may use. It holds a thousand watches.
+const maxInternalReserveBytes = 256 << 10
+
+// totalLimit returns the bytes that an application may hold after this growth. Keys leave a sixteenth of a small quota
+// free, because a client may need a WATCH or a new script just to delete one. Memory beyond the quota is another's.
+func (g *memoryGrowth) totalLimit(quota int64) int64 {
+	if g.sessions+g.plainKeys <= 0 {
+		return quota
+	}
+	return quota - min(quota/16, maxInternalReserveBytes)
+}
+
 func (o *overlay) memoryGrowth() (g memoryGrowth) {
 	for _, k := range o.keys {
 		switch {
@@ -199,10 +211,7 @@ func (o *overlay) reserveMemory() error {
 		return nil
 	}
 	plain := newShortage(o.plainKeyLimit(quota, g.plainKeys), o.app.plainKeyBytes(), g.plainKeys)
-	if g.sessions+g.plainKeys <= 0 { // allow some slack: a client may need a WATCH or a new script just to release a lock
-		quota += quota / 16
-	}
-	total := newShortage(quota, o.app.memoryBytes(), growth)
+	total := newShortage(g.totalLimit(quota), o.app.memoryBytes(), growth)
 	if plain.wanted <= 0 && total.wanted <= 0 {
 		return nil
 	}
