@@ -15,11 +15,8 @@ import (
 // ImportName is the client name (CLIENT SETNAME) of `hydrastore import`. It sets [contract.Transaction.Imported].
 const ImportName = "hydrastore-import"
 
-// A batch is executed when it reaches one of these limits.
-const (
-	maxBatchReplies = 1024
-	maxBatchBytes   = 512 << 10
-)
+// maxBatchBytes is the charged memory at which a batch is executed.
+const maxBatchBytes = 512 << 10
 
 // maxReplyDelay is how long replies wait for the rest of their batch, far below the read timeouts of clients.
 const maxReplyDelay = 100 * time.Millisecond
@@ -33,7 +30,7 @@ type pipelineBatch struct {
 }
 
 func (b *pipelineBatch) isFull() bool {
-	return b.overBudget || len(b.pending) >= maxBatchReplies || b.held >= maxBatchBytes
+	return b.overBudget || b.held >= maxBatchBytes
 }
 
 // pendingReply produces one reply.
@@ -54,7 +51,16 @@ const (
 	replyOfExec
 )
 
+// pendingReplyBytes is the charge for a command in a batch, besides its words: its entries in slices that double, and
+// either an error text, or its encoded transaction and result.
+const pendingReplyBytes = 1 << 10
+
 func (c *conn) addPendingReply(p pendingReply, t contract.Transaction) {
+	if c.account.reserve(pendingReplyBytes, buffering) {
+		c.batch.held += pendingReplyBytes
+	} else {
+		c.batch.overBudget = true
+	}
 	if p.remote = len(t.Commands)+len(t.Watches) > 0; p.remote {
 		t.Imported = c.client.name == ImportName
 		c.batch.transactions = append(c.batch.transactions, t)
@@ -63,16 +69,8 @@ func (c *conn) addPendingReply(p pendingReply, t contract.Transaction) {
 	c.batch.held += p.held
 }
 
-// readyReplyBytes is the charge for a reply that is known: a pendingReply in a slice that doubles, and an error text.
-const readyReplyBytes = 768
-
 // enqueueReadyReply sends a reply or an error after the replies to all earlier commands.
 func (c *conn) enqueueReadyReply(r request, reply keyspace.Reply, err error) {
-	if c.account.reserve(readyReplyBytes, buffering) {
-		c.batch.held += readyReplyBytes
-	} else {
-		c.batch.overBudget = true
-	}
 	c.addPendingReply(pendingReply{request: r, reply: reply, err: err}, contract.Transaction{})
 }
 
@@ -123,6 +121,9 @@ func (c *conn) executeBatch() {
 	}
 	c.account.release(b.held)
 	c.batch = pipelineBatch{pending: resetSlice(b.pending), transactions: resetSlice(b.transactions)}
+	if b.overBudget { // the write buffer is not charged, and the next batch may wait
+		c.out.Flush()
+	}
 	c.server.metrics.duration.Observe(time.Since(start).Seconds())
 }
 

@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +61,30 @@ func TestBudget_ChargesEachKeyOfBlockedClients(t *testing.T) {
 		}
 		blocked.Close()
 		testutil.Eventually(t, name+" releases its bytes", func() bool { return h.held() == 0 })
+	}
+}
+
+// A pipelined command of a few bytes takes about a kilobyte until its reply.
+func TestBudget_ShortensBatchesOfPipelines(t *testing.T) {
+	t.Parallel()
+	const connections, commands, freeCommands, budgetCommands = 40, 400, 9, 1024
+	h := start(t, smallBudget)
+	var wires []*wire
+	for range connections {
+		wires = append(wires, h.open())
+	}
+	execs, executed := h.execs.Load(), h.commands.Load()
+	_, release := h.hold()
+	for _, w := range wires {
+		w.send(strings.Repeat("DBSIZE\r\n", commands))
+	}
+	testutil.Eventually(t, "all connections wait", func() bool { return h.execs.Load()-execs >= connections })
+	if got, limit := h.commands.Load()-executed, int64(budgetCommands+connections*freeCommands); got > limit {
+		t.Errorf("%d commands wait in batches, want at most %d", got, limit)
+	}
+	close(release)
+	for _, w := range wires {
+		w.expect(slices.Repeat([]string{":0"}, commands)...)
 	}
 }
 

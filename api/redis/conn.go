@@ -222,12 +222,13 @@ func (c *conn) readDeadline() time.Time {
 }
 
 // reserveCommandBytes reserves memory for a part of an incoming command. If necessary it first frees memory by
-// executing the pending batch.
+// executing the pending batch and sending its replies.
 func (c *conn) reserveCommandBytes(bytes int) bool {
 	if c.account.reserve(bytes, essential) {
 		return true
 	}
 	c.executeBatch()
+	c.out.Flush()
 	return c.account.reserve(bytes, essential)
 }
 

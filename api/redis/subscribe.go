@@ -19,6 +19,9 @@ func subscriptionCommands() []commandSpec {
 	}
 }
 
+// maxBatchSubscriptions is the number of channels or patterns at which a subscriptionBatch is executed.
+const maxBatchSubscriptions = 1024
+
 // subscriptionBatch merges consecutive subscription commands of the same type, so that they need only one write to the
 // log. Celery sends a SUBSCRIBE for each task without waiting for the reply, and misses results if the connection falls
 // behind.
@@ -43,7 +46,7 @@ func batchingSubscriptionHandler(execute func(*conn, subscriptionBatch)) func(*c
 }
 
 func (b *subscriptionBatch) canAppend(r request) bool {
-	return r.command == b.command && len(r.args) > 0 && len(b.args) < maxBatchReplies &&
+	return r.command == b.command && len(r.args) > 0 && len(b.args) < maxBatchSubscriptions &&
 		subscriptionMemoryBytes(r.args) <= keyspace.MaxPatternBytes // none that may be rejected for its size
 }
 
