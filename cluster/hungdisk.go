@@ -28,11 +28,10 @@ func hungDiskTimeout(electionTimeout time.Duration) time.Duration {
 // It never blocks.
 func (c *Cluster) CheckHungDisk() error {
 	w, waiting := c.store.OldestPendingWrite()
-	took := time.Since(w.Since)
-	if !waiting || took < hungDiskTimeout(c.cfg.ElectionTimeout) {
+	if !waiting || w.Waited < hungDiskTimeout(c.cfg.ElectionTimeout) {
 		return nil
 	}
-	return fmt.Errorf("the disk is not responding: trying to %s for %v", w.Op, took.Round(time.Second/10))
+	return fmt.Errorf("the disk is not responding: trying to %s for %v", w.Op, w.Waited.Round(time.Second/10))
 }
 
 // watchHungDisk logs a hung disk and yields leadership while it lasts.

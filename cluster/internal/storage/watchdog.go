@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -40,8 +41,10 @@ type diskWriteWatchdog struct {
 
 // PendingWrite is an unfinished log or vote write.
 type PendingWrite struct {
-	Op    WriteOp
-	Since time.Time
+	Op WriteOp
+	// Waited is how long the disk has taken, in whole ticks. It omits the time in which this process was paused, or in
+	// which goroutines waited for a processor.
+	Waited time.Duration
 }
 
 func newDiskWriteWatchdog(timeout time.Duration, fatal func(error), faults FaultInjector) *diskWriteWatchdog {
@@ -54,37 +57,56 @@ func (d *diskWriteWatchdog) write(op WriteOp, do func() error) error {
 	if err := d.beginWrite(); err != nil {
 		return err
 	}
-	ended := d.trackWrite(op)
+	w := &PendingWrite{Op: op}
+	ended := d.trackWrite(w)
 	done := make(chan error, 1)
 	go func() {
 		defer d.inFlight.Done()
 		defer ended()
 		done <- d.writeWithFaultInjection(op, do)
 	}()
-	return d.await(op, d.timeout, done)
+	return d.await(w, d.timeout, done)
 }
 
-// timeoutTicks is the number of ticks in which a timeout is counted. A ticker drops the ticks that it misses, so a
-// paused process or virtual machine uses up only one, and does not take the pause for a hung disk.
-const timeoutTicks = 10
+// A timeout is counted in ticks, each of which ends after a pass through Go's run queue. A pause of the process or
+// virtual machine thus uses up only one. So does each wait of the write for a processor on an overloaded node.
+const (
+	maxTick         = 100 * time.Millisecond
+	minTimeoutTicks = 10
+)
 
 // await waits for the result of a write, and records an error or a timeout as the store's failure.
-func (d *diskWriteWatchdog) await(op WriteOp, timeout time.Duration, done <-chan error) error {
-	ticker := time.NewTicker(max(1, timeout/timeoutTicks))
-	defer ticker.Stop()
-	for range timeoutTicks {
+func (d *diskWriteWatchdog) await(w *PendingWrite, timeout time.Duration, done <-chan error) error {
+	tick := min(maxTick, max(1, timeout/minTimeoutTicks))
+	ticked := make(chan struct{}, 1)
+	timer := time.AfterFunc(tick, func() {
+		runtime.Gosched()
+		ticked <- struct{}{}
+	})
+	defer timer.Stop()
+	for {
 		select {
 		case err := <-done:
 			if err != nil {
-				return d.recordFailure(op, err)
+				return d.recordFailure(w.Op, err)
 			}
 			return d.firstFailure() // if another write failed meanwhile, this success cannot be trusted
 		case <-d.failed:
 			return d.firstFailure()
-		case <-ticker.C:
+		case <-ticked:
 		}
+		if waited := d.addTick(w, tick); waited >= timeout {
+			return d.recordFailure(w.Op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
+		}
+		timer.Reset(tick)
 	}
-	return d.recordFailure(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
+}
+
+func (d *diskWriteWatchdog) addTick(w *PendingWrite, tick time.Duration) (waited time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	w.Waited += tick
+	return w.Waited
 }
 
 // writeAllowingFailure runs do on the caller's goroutine. An error is returned and is not fatal. It is for snapshots,
@@ -97,13 +119,12 @@ func (d *diskWriteWatchdog) writeAllowingFailure(op WriteOp, timeout time.Durati
 	defer d.inFlight.Done()
 	done := make(chan error)
 	defer close(done)
-	go func() { _ = d.await(op, timeout, done) }()
+	go func() { _ = d.await(&PendingWrite{Op: op}, timeout, done) }()
 	return d.writeWithFaultInjection(op, do)
 }
 
 // trackWrite records the start of a write. The caller calls ended when it has finished.
-func (d *diskWriteWatchdog) trackWrite(op WriteOp) (ended func()) {
-	w := &PendingWrite{Op: op, Since: time.Now()}
+func (d *diskWriteWatchdog) trackWrite(w *PendingWrite) (ended func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.waiting = append(d.waiting, w)

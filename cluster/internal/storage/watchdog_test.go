@@ -3,6 +3,7 @@ package storage_test
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -13,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // badDisk injects faults into one kind of write.
@@ -255,6 +257,39 @@ func TestDisk_SlowWriteSucceeds(t *testing.T) {
 			t.Errorf("fatal: %v", got)
 		}
 	})
+}
+
+// Go preempts a goroutine after 10 ms, so a pass through the run queue takes about half a second here. The test is not
+// parallel, because it would delay the others as much.
+func TestDisk_WaitsForProcessorDoNotCount(t *testing.T) {
+	s, disk, _, _ := onBadDisk(t, storage.LogStoreBoltDB)
+	defer closeStore(t, s)
+	slow := make(chan struct{})
+	disk.set(storage.OpAppend, nil, nil, slow)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer close(slow)
+	running.Go(func() { _ = fatalWrites[storage.OpAppend](s) })
+	testutil.Eventually(t, "the first tick", func() bool {
+		w, _ := s.OldestPendingWrite()
+		return w.Waited > 0
+	})
+
+	const busyFor = 2 * time.Second
+	before, _ := s.OldestPendingWrite()
+	var busy sync.WaitGroup
+	began := time.Now()
+	for range 50 * runtime.GOMAXPROCS(0) {
+		busy.Go(func() {
+			for time.Since(began) < busyFor {
+			}
+		})
+	}
+	busy.Wait()
+	after, _ := s.OldestPendingWrite()
+	if counted, elapsed := after.Waited-before.Waited, time.Since(began); counted > elapsed/2 {
+		t.Errorf("%v of %v were attributed to the disk, want less than half", counted, elapsed)
+	}
 }
 
 func TestDisk_WriteAfterCloseIsNotFatal(t *testing.T) {
