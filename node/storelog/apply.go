@@ -280,13 +280,15 @@ func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string, r
 }
 
 func (l *Log) applyEntries(ctx context.Context, ids []string) error {
-	lag := newLagReporter(l.store)
-	defer lag.finish(l.ctx)
+	l.lag.begin()
+	defer l.lag.finish(l.ctx)
 	for len(ids) > 0 {
 		group := ids[:min(len(ids), entriesPerRead)]
+		began := time.Now()
 		entries, err := l.loadEntries(ctx, group)
+		l.lag.countRead(entries, time.Since(began))
 		for i, e := range entries {
-			if err := lag.apply(ctx, func() error { return l.applyEntry(group[i], e) }); err != nil {
+			if err := l.lag.apply(ctx, func() error { return l.applyEntry(group[i], e) }); err != nil {
 				return err
 			}
 		}

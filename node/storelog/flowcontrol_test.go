@@ -2,6 +2,7 @@ package storelog_test
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -52,6 +53,45 @@ func TestFlowControl_ExpensiveWritesWaitForLaggingServer(t *testing.T) {
 		reader.Wait()
 		if longestRead > time.Second || written < 500 {
 			t.Errorf("during %d writes, a read at the slow server took %v of simulated time", written, longestRead)
+		}
+	})
+}
+
+// narrowStore reads 5 MB a second.
+type narrowStore struct{ storelog.Store }
+
+func (s narrowStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+	records, now, err := s.Store.Get(ctx, names...)
+	for _, r := range records {
+		time.Sleep(time.Duration(len(r.Value)) * 200 * time.Nanosecond)
+	}
+	return records, now, err
+}
+
+func TestFlowControl_LargeWritesWaitForServerThatReadsSlowly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		writer := start(t, store, nil)
+		writer.submit(t, policy("web"))
+		slow := newServer(t, narrowStore{store}, func(c *storelog.Config) { c.RequestTimeout = time.Hour })
+		slow.confirm(t)
+		end := time.Now().Add(5 * time.Second)
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		flood.Go(func() {
+			large := login("eve", "web")
+			large.GetCreateSession().UserAgent = strings.Repeat("x", 150_000)
+			for ; time.Now().Before(end); time.Sleep(5 * time.Millisecond) { // up to 30 MB a second
+				_, _, _ = writer.Submit(t.Context(), large)
+			}
+		})
+		for ; time.Now().Before(end); time.Sleep(time.Millisecond) {
+			began := time.Now()
+			slow.confirm(t)
+			if took := time.Since(began); took > 2*time.Second {
+				t.Fatalf("a read at the slow server took %v of simulated time", took)
+			}
 		}
 	})
 }

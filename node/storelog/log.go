@@ -117,6 +117,7 @@ type Log struct {
 
 	applying   sync.Mutex      // held while applying entries
 	position   appliedPosition // guarded by applying
+	lag        *lagReporter    // likewise
 	applied    watermark.Index
 	known      atomic.Pointer[logHead] // the newest fully applied head; nil = none yet
 	history    atomic.Pointer[string]  // logHead.History of the applied entries; nil = none yet
@@ -158,6 +159,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	}
 	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.onDecryptionFailure}
 	l.priority = newHeadPriority(l.store)
+	l.lag = newLagReporter(l.store)
 	if c.Keys.Enabled() {
 		l.self.Key = c.Keys.ID()
 	}
