@@ -46,6 +46,7 @@ func pressureCases() []pressureCase {
 		{name: "shared-key-10x", multiple: 10, connections: overloadConnections, prepare: sharedKey(true)},
 		{name: "undeclared-key-10x", multiple: 10, connections: overloadConnections, prepare: sharedKey(false)},
 		{name: "pipelined-reads", connections: 300, prepare: pipelinedReads},
+		{name: "many-pipelines", connections: 11_000, prepare: pipelinedReads},
 		{name: "trims", connections: 3, memoryMiB: 4096, prepare: trims},
 		{name: "unions", connections: 12, prepare: unions},
 		{name: "patterns", connections: 12, prepare: patterns},
@@ -57,6 +58,7 @@ func pressureCases() []pressureCase {
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
 		{name: "watches-many-keys", connections: 11_000, prepare: watchesWithManyKeys},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
+		{name: "busy-follower", connections: overloadConnections, noControl: true, prepare: busyFollower},
 		{name: "timestamp-saves", connections: 12, noControl: true, prepare: timestampSaves},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
 		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
@@ -352,7 +354,30 @@ func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
 	}, throttleFollower(ctx, p)
 }
 
-// The roles of the nodes after throttleFollower.
+// busyFollower sends values that are large but cheap to apply through the leader, and floods one follower with reads.
+func busyFollower(ctx context.Context, p *target) (callerFactory, error) {
+	const writers, listReaders = 16, 8
+	element := func(i int) []any { return []any{fmt.Sprintf("%020d", i)} }
+	if err := fillCollection(ctx, p, 2_000_000, "RPUSH", "list", element); err != nil {
+		return nil, err
+	}
+	value := make([]byte, 180_000)
+	_, _ = rand.Read(value) // never fails
+	writes := pipelines(p, encodeCommand("SET", "blob", string(value)))
+	listReads := pipelines(p, encodeCommand("LRANGE", "list", 0, 100_000))
+	reads, err := pipelinedReads(ctx, p)
+	return func(nth int) *caller {
+		switch {
+		case nth < writers:
+			return writes(leaderNode)
+		case nth < writers+listReaders:
+			return listReads(slowNode)
+		}
+		return reads(slowNode)
+	}, errors.Join(err, p.makeLeader(ctx, leaderNode))
+}
+
+// The roles of the nodes in the cases with a slow or busy follower.
 const leaderNode, slowNode = 0, 2
 
 // throttleFollower lets one follower run for only a fifth of the time.
