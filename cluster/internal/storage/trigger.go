@@ -95,9 +95,9 @@ func (t *SnapshotTrigger) ShouldSnapshot() bool {
 		(float64(t.since.bytes) >= share*float64(t.maxBytes) || float64(t.since.commands) >= share*float64(t.maxCommands))
 }
 
-// TrailingLogs returns how many entries a compaction retains (raft.ReloadableConfig.TrailingLogs): the last lag entries,
-// which a follower still needs, and about Config.TrailingBytes in addition. Together they hold at most catchUpFactor
-// times that. A follower that finds its next entry compacted must install a snapshot.
+// TrailingLogs returns how many entries a compaction retains (raft.ReloadableConfig.TrailingLogs): the last lag
+// entries, which a follower still needs, and about Config.TrailingBytes in addition. Together they hold at most
+// catchUpFactor times that. A follower that finds its next entry compacted must install a snapshot.
 func (t *SnapshotTrigger) TrailingLogs(lag uint64) uint64 {
 	return min(t.entriesOf(t.trailingBytes)+lag, t.entriesOf(catchUpFactor*t.trailingBytes))
 }
