@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
@@ -116,4 +117,31 @@ func TestFlowControl_UnreadyFollowerIsNotWaitedFor(t *testing.T) {
 
 	awaitWrite(t, "the first write", c.startExpensiveDeletion(t.Context(), shop))
 	awaitWrite(t, "the second write", c.startExpensiveDeletion(t.Context(), shop))
+}
+
+func TestReady_ReturnsOnlyOnceFollowerHasCaughtUp(t *testing.T) {
+	t.Parallel()
+	c := startStuckFollowerCluster(t)
+	app, follower := c.application(t)(c.lead), c.nodes[c.follower]
+	c.awaitReady(c.follower)
+	isReadyWhenBehind := func(by time.Duration) bool {
+		testutil.Eventually(t, "the follower catches up", func() bool {
+			age, _ := follower.Staleness()
+			return age < time.Second
+		})
+		defer c.stopApply()()
+		execOnSession(t, app, "incr n")
+		c.clocks[c.follower].advance(by)
+		return follower.Ready(false) == nil
+	}
+	if !isReadyWhenBehind(flowControlTimeout / 2) {
+		t.Error("a ready follower lost its readiness within the request timeout")
+	}
+	if isReadyWhenBehind(2 * flowControlTimeout) {
+		t.Error("the follower is ready beyond the request timeout")
+	}
+	if isReadyWhenBehind(flowControlTimeout / 2) {
+		t.Error("the follower became ready with a backlog of half the request timeout")
+	}
+	c.awaitReady(c.follower)
 }

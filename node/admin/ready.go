@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -20,16 +21,17 @@ type Readiness struct {
 	sealing        *sealing.Keyring
 	requestTimeout time.Duration
 	maxStale       time.Duration
+	caughtUp       atomic.Bool // since the start, or since the data was last too old
 }
+
+// caughtUpAge is the staleness that a node must reach to become ready. At the request timeout, its first requests would
+// wait for the whole backlog and fail. An idle node confirms its data several times a second.
+const caughtUpAge = time.Second
 
 // Ready returns nil if a linearizable request, or with forLocalReads a local read, would be served. It never blocks.
 func (r *Readiness) Ready(forLocalReads bool) error {
 	if err := r.core.CheckLogAvailable(); err != nil {
 		return err
-	}
-	limit := r.requestTimeout // requests wait out a shorter leader loss
-	if forLocalReads {
-		limit = r.maxStale
 	}
 	age, known := r.log.Staleness()
 	if !known {
@@ -49,15 +51,33 @@ func (r *Readiness) Ready(forLocalReads bool) error {
 	if !r.sealing.Ready() {
 		return contract.ErrStarting("its encryption.passphrase is being checked against the cluster's")
 	}
-	if age > limit {
-		return &session.Error{
-			Code:       session.CodeNoQuorum,
-			RetryAfter: contract.ElectionRetryAfter,
-			Message: fmt.Sprintf("this node's data may be more than %v old: it has no contact with a leader that has a "+
-				"quorum, or is stuck or far behind", limit),
-		}
+	if forLocalReads {
+		return checkAge(age, r.maxStale)
 	}
-	return nil
+	return r.checkCaughtUp(age)
+}
+
+// checkCaughtUp keeps a ready node ready for the request timeout, because requests wait out a shorter leader loss.
+func (r *Readiness) checkCaughtUp(age time.Duration) error {
+	limit := r.requestTimeout
+	if !r.caughtUp.Load() {
+		limit = min(limit, caughtUpAge)
+	}
+	err := checkAge(age, limit)
+	r.caughtUp.Store(err == nil)
+	return err
+}
+
+func checkAge(age, limit time.Duration) error {
+	if age <= limit {
+		return nil
+	}
+	return &session.Error{
+		Code:       session.CodeNoQuorum,
+		RetryAfter: contract.ElectionRetryAfter,
+		Message: fmt.Sprintf("this node's data may be more than %v old: it has no contact with a leader that has a "+
+			"quorum, or is stuck or far behind", limit),
+	}
 }
 
 // AwaitState implements contract.StateWaiter.
