@@ -120,7 +120,7 @@ func (c *Cluster) open(sm StateMachine) error {
 		Dir: c.cfg.Dir, LogStore: c.cfg.LogStore, WriteTimeout: c.cfg.WriteTimeout, SnapshotRetain: c.cfg.SnapshotRetain,
 		SnapshotBytes: c.cfg.SnapshotBytes, SnapshotCommands: c.cfg.SnapshotCommands, TrailingBytes: c.cfg.TrailingBytes,
 		Fatal: c.failFatally, Logger: c.log, Faults: c.cfg.Faults.Disk, Keys: c.cfg.EncryptionKeys,
-		FreeBytes: c.cfg.Faults.FreeBytes,
+		DiskBytes: uint64(c.cfg.DiskBytes), FreeBytes: c.cfg.Faults.FreeBytes,
 	}); err != nil {
 		return err
 	}

@@ -134,8 +134,13 @@ type Config struct {
 	SnapshotVerifyInterval time.Duration
 
 	// TrailingBytes is how much log is retained before a snapshot, so that a briefly disconnected follower can catch up
-	// without one. The leader retains 16 times as much while a follower catches up. Default 32 MiB.
+	// without one. For a follower that lacks more, the leader retains up to 16 times as much, or an eighth of the disk
+	// if that is less. Default 32 MiB.
 	TrailingBytes uint64
+
+	// DiskBytes is the size of this node's disk. It limits the trailing log, and package node derives the budget for data
+	// from it. Default 0: the size of Dir's file system when the node starts.
+	DiskBytes int64
 
 	// PromoteAfter is how long a new node must stay healthy before it becomes a voter. Default 5 s.
 	PromoteAfter time.Duration

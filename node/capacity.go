@@ -37,7 +37,7 @@ func (n *Node) externalStoreBytes() int64 {
 
 // usableDiskBytes returns the disk space for the files that grow with the state, or 0 if it is unknown.
 func (n *Node) usableDiskBytes() int64 {
-	size := n.config.DiskBytes
+	size := n.config.Cluster.DiskBytes
 	if size == 0 {
 		measured, _ := cluster.CapacityBytes(n.config.Cluster.Dir)
 		size = int64(min(measured, math.MaxInt64)) // network file systems report up to 8 EiB

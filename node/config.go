@@ -70,9 +70,6 @@ type Config struct {
 	// MemoryBytes is the memory that this node may use. The smallest node determines the cluster's budget. Default 0:
 	// this node does not limit the budget.
 	MemoryBytes int64
-	// DiskBytes is the size of this node's disk. With MemoryBytes and without Store, it limits the budget, not the files.
-	// Default 0: the size of the data directory's file system when the node starts.
-	DiskBytes int64
 
 	// Limits bounds queues and batches.
 	Limits Limits

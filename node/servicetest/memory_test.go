@@ -66,7 +66,9 @@ func TestBudget_FollowsTheDisk(t *testing.T) {
 	for _, c := range []struct{ diskMiB, budgetMiB int64 }{{400, 25}, {2048, 192}, {8192, 672}} {
 		t.Run(fmt.Sprint(c.diskMiB), func(t *testing.T) {
 			t.Parallel()
-			s := raft(1)(t, func(config *node.Config) { config.MemoryBytes, config.DiskBytes = 1<<30, c.diskMiB<<20 })
+			s := raft(1)(t, func(config *node.Config) {
+				config.MemoryBytes, config.Cluster.DiskBytes = 1<<30, c.diskMiB<<20
+			})
 			testutil.Eventually(t, fmt.Sprintf("a budget of %d MiB", c.budgetMiB), func() bool {
 				status, err := s.services[0].ClusterStatus(t.Context(), byOperator)
 				return err == nil && status.MemoryBudgetBytes == c.budgetMiB<<20
@@ -82,7 +84,7 @@ func TestBudget_MeasuresTheDiskWithoutASetting(t *testing.T) {
 		t.Skip("this system does not report the size of its disks")
 	}
 	diskBytes := int64(min(size, 1<<50))
-	s := raft(1)(t, func(config *node.Config) { config.MemoryBytes, config.DiskBytes = diskBytes, 0 })
+	s := raft(1)(t, func(config *node.Config) { config.MemoryBytes, config.Cluster.DiskBytes = diskBytes, 0 })
 	// The memory alone would allow over half of diskBytes. The margin is for a size that follows a pool's free space.
 	testutil.Eventually(t, "a budget of about an eighth of the disk", func() bool {
 		status, err := s.services[0].ClusterStatus(t.Context(), byOperator)

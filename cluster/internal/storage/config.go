@@ -37,6 +37,8 @@ type Config struct {
 	// TrailingBytes is roughly how much log is retained before a snapshot, for lagging members. With lower values they
 	// need a full snapshot sooner. Default 32 MiB.
 	TrailingBytes uint64
+	// DiskBytes limits the log that is retained beyond TrailingBytes. Default: the size of Dir's file system.
+	DiskBytes uint64
 	// SegmentBytes is the size of a LogStoreWAL segment file, which is preallocated. Default 64 MiB.
 	SegmentBytes int
 	// Fatal is called once, when a log or vote write fails. It must end the process; until then the store rejects every

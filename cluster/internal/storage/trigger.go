@@ -14,9 +14,24 @@ const (
 	maxTrailing = 1 << 20
 )
 
-// catchUpFactor times Config.TrailingBytes bounds the log that is kept for a follower. The default gives 512 MiB, which
-// fits into the spare GiB that docs/sizing.md asks for.
-const catchUpFactor = 16
+// The log that is retained for a follower has at most catchUpFactor times Config.TrailingBytes, by default 512 MiB, and
+// at most catchUpDiskPart of the disk: BoltDB's file keeps its peak size, and must leave room for the snapshots.
+const (
+	catchUpFactor   = 16
+	catchUpDiskPart = 8
+)
+
+func (c Config) maxCatchUpBytes() uint64 {
+	disk, known := c.DiskBytes, true
+	if disk == 0 {
+		disk, known = CapacityBytes(c.Dir)
+	}
+	bytes := catchUpFactor * c.TrailingBytes
+	if known {
+		bytes = min(bytes, disk/catchUpDiskPart)
+	}
+	return max(bytes, c.TrailingBytes)
+}
 
 // On a nearly full disk the log is compacted early and kept short, so that it reuses its space within the reserve.
 const (
@@ -28,8 +43,9 @@ const (
 // but a batched entry may hold one command or a thousand, so raft.Config.SnapshotThreshold should be disabled. It is
 // safe for concurrent use.
 type SnapshotTrigger struct {
-	maxBytes, maxCommands, trailingBytes uint64
-	space                                *spaceMeter
+	maxBytes, maxCommands       uint64
+	trailingBytes, catchUpBytes uint64
+	space                       *spaceMeter
 
 	mu            sync.Mutex
 	since         logGrowth // growth of the log since the newest snapshot
@@ -46,9 +62,10 @@ type logGrowth struct {
 }
 
 func newSnapshotTrigger(cfg Config, space *spaceMeter) *SnapshotTrigger {
+	catchUpBytes := cfg.maxCatchUpBytes()
 	return &SnapshotTrigger{
-		maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, trailingBytes: cfg.TrailingBytes, space: space,
-		tail: logTail{maxBytes: catchUpFactor * cfg.TrailingBytes},
+		maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, space: space,
+		trailingBytes: cfg.TrailingBytes, catchUpBytes: catchUpBytes, tail: logTail{maxBytes: catchUpBytes},
 	}
 }
 
@@ -96,10 +113,10 @@ func (t *SnapshotTrigger) ShouldSnapshot() bool {
 }
 
 // TrailingLogs returns how many entries a compaction retains (raft.ReloadableConfig.TrailingLogs): the last lag
-// entries, which a follower still needs, and about Config.TrailingBytes in addition. Together they hold at most
-// catchUpFactor times that. A follower that finds its next entry compacted must install a snapshot.
+// entries, which a follower still needs, and about Config.TrailingBytes in addition. See catchUpFactor for the
+// limit. A follower that finds its next entry compacted must install a snapshot.
 func (t *SnapshotTrigger) TrailingLogs(lag uint64) uint64 {
-	return min(t.entriesOf(t.trailingBytes)+lag, t.entriesOf(catchUpFactor*t.trailingBytes))
+	return min(t.entriesOf(t.trailingBytes)+lag, t.entriesOf(t.catchUpBytes))
 }
 
 // entriesOf returns how many trailing entries hold about that many bytes, or fewer on a nearly full disk.

@@ -163,6 +163,20 @@ func TestTrigger_DueByCommands(t *testing.T) {
 	}
 }
 
+func TestTrailingLogs_LimitedBySizeOfDisk(t *testing.T) {
+	t.Parallel()
+	for diskMiB, wantMiB := range map[uint64]uint64{4: 1, 32: 4, 1024: 16} {
+		cfg := config(t, storage.LogStoreBoltDB)
+		cfg.TrailingBytes, cfg.DiskBytes = 1<<20, diskMiB<<20
+		s := open(t, cfg)
+		sized(t, s, 1, 100, 1<<10)
+		if got := s.SnapshotTrigger().TrailingLogs(1 << 30); got != wantMiB<<10 {
+			t.Errorf("on a disk of %d MiB: %d entries of 1 KiB, want %d MiB", diskMiB, got, wantMiB)
+		}
+		closeStore(t, s)
+	}
+}
+
 func TestTrailingLogs_LimitedInBytes(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)

@@ -298,7 +298,7 @@ func (l *loader) limitSettings() []Setting {
 			Help: "Memory that this node may use, such as `2GiB`. 0: the cgroup limit, or else the physical memory. The " +
 				"cluster's budget for data follows from the smallest node's memory."},
 		{Key: "limits.disk", Default: "0",
-			value: parserAllowingZero(sizeRangeParser(256<<20, maxDisk)).bindTo(&c.DiskBytes),
+			value: parserAllowingZero(sizeRangeParser(256<<20, maxDisk)).bindTo(&c.Cluster.DiskBytes),
 			Help: "Size of this node's disk, such as `20GiB`. 0: that of the data directory's file system. The cluster's " +
 				"budget for data is at most an eighth of the smallest disk. It does not limit the node's files, and has no " +
 				"effect with an external store."},
