@@ -300,8 +300,8 @@ func (l *loader) limitSettings() []Setting {
 		{Key: "limits.disk", Default: "0",
 			value: parserAllowingZero(sizeRangeParser(256<<20, maxDisk)).bindTo(&c.Cluster.DiskBytes),
 			Help: "Size of this node's disk, such as `20GiB`. 0: that of the data directory's file system. The cluster's " +
-				"budget for data is at most an eighth of the smallest disk. It does not limit the node's files, and has no " +
-				"effect with an external store."},
+				"budget for data is at most an eighth of the smallest disk. The log that a leader keeps for a follower is " +
+				"at most an eighth of its own. No other file is limited. It has no effect with an external store."},
 	}
 }
 
