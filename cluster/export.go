@@ -35,6 +35,3 @@ func RPCError(code, message string) error { return link.NewCallError(code, messa
 
 // FreeBytes returns the space that this process may still use on the disk of dir, and false if that is unknown.
 func FreeBytes(dir string) (uint64, bool) { return storage.FreeBytes(dir) }
-
-// CapacityBytes returns the size of the file system of dir, and false if that is unknown.
-func CapacityBytes(dir string) (uint64, bool) { return storage.CapacityBytes(dir) }

@@ -32,6 +32,9 @@ func (c *Cluster) CheckDiskSpace() error {
 		c.cfg.Dir, space.Free>>20, space.Reserve>>20)
 }
 
+// DiskBytes returns Config.DiskBytes or its default, or 0 if that is unknown. It never changes and never blocks.
+func (c *Cluster) DiskBytes() int64 { return c.store.DiskBytes() }
+
 // DiskFree returns the free bytes on the data directory's disk, or nil if unknown. It never blocks.
 func (c *Cluster) DiskFree() *uint64 {
 	if space := c.diskSpace.Load(); space != nil {

@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"math"
 
-	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
@@ -14,13 +12,10 @@ import (
 const diskOverheadBytes = 512 << 20
 
 // reportCapacityLoop keeps the cluster's budget within this node's memory, and within its disk or its external store.
-// The disk is measured only once. On some file systems the size follows the free space of a pool, and a budget that
-// shrinks can evict sessions.
 func (n *Node) reportCapacityLoop(ctx context.Context) {
-	storeBytes := n.externalStoreBytes
-	if n.config.Store == nil {
-		onDisk := n.usableDiskBytes()
-		storeBytes = func() int64 { return onDisk }
+	storeBytes := n.usableDiskBytes
+	if n.config.Store != nil {
+		storeBytes = n.externalStoreBytes
 	}
 	n.Services.ReportMemoryLimitLoop(ctx, func() fsm.NodeMemory {
 		return fsm.NodeMemory{Node: n.NodeID(), Bytes: n.config.MemoryBytes, StoreBytes: storeBytes()}
@@ -37,10 +32,6 @@ func (n *Node) externalStoreBytes() int64 {
 
 // usableDiskBytes returns the disk space for the files that grow with the state, or 0 if it is unknown.
 func (n *Node) usableDiskBytes() int64 {
-	size := n.config.Cluster.DiskBytes
-	if size == 0 {
-		measured, _ := cluster.CapacityBytes(n.config.Cluster.Dir)
-		size = int64(min(measured, math.MaxInt64)) // network file systems report up to 8 EiB
-	}
+	size := n.raft.DiskBytes()
 	return size - min(diskOverheadBytes, size/2)
 }

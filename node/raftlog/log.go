@@ -214,5 +214,8 @@ func (l *Log) NodeID() string { return l.cluster.NodeID() }
 // PeerAddress returns the address of the peer port, for other nodes' join lists.
 func (l *Log) PeerAddress() string { return l.cluster.PeerAddress() }
 
+// DiskBytes returns the size of this node's disk, or 0 if it is unknown. It never changes.
+func (l *Log) DiskBytes() int64 { return l.cluster.DiskBytes() }
+
 // Term returns Raft's current term; 0 before the cluster was bootstrapped.
 func (l *Log) Term() uint64 { return l.cluster.Term() }

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -75,21 +74,6 @@ func TestBudget_FollowsTheDisk(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestBudget_MeasuresTheDiskWithoutASetting(t *testing.T) {
-	t.Parallel()
-	size, known := cluster.CapacityBytes(t.TempDir())
-	if !known {
-		t.Skip("this system does not report the size of its disks")
-	}
-	diskBytes := int64(min(size, 1<<50))
-	s := raft(1)(t, func(config *node.Config) { config.MemoryBytes, config.Cluster.DiskBytes = diskBytes, 0 })
-	// The memory alone would allow over half of diskBytes. The margin is for a size that follows a pool's free space.
-	testutil.Eventually(t, "a budget of about an eighth of the disk", func() bool {
-		status, err := s.services[0].ClusterStatus(t.Context(), byOperator)
-		return err == nil && status.MemoryBudgetBytes > diskBytes/20 && status.MemoryBudgetBytes < diskBytes/4
-	})
 }
 
 func (e *env) applicationKey(a session.Application) session.Key {

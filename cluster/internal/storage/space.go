@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 )
 
@@ -34,6 +35,7 @@ func (s Space) IsNearlyFull() bool { return s.Free < s.Reserve }
 // spaceMeter measures the data directory's disk. It is safe for concurrent use.
 type spaceMeter struct {
 	freeBytes    func() (n uint64, known bool)
+	diskBytes    uint64 // see Storage.DiskBytes
 	reserveBytes uint64 // without the part for a snapshot
 	floorBytes   uint64 // what a snapshot must leave free
 
@@ -49,8 +51,19 @@ func (c Config) measureFreeBytes() (n uint64, known bool) {
 	return FreeBytes(c.Dir)
 }
 
+func (c Config) measureDiskBytes() uint64 {
+	if c.DiskBytes > 0 {
+		return c.DiskBytes
+	}
+	measured, _ := CapacityBytes(c.Dir)
+	return min(measured, math.MaxInt64) // network file systems report up to 8 EiB
+}
+
 func newSpaceMeter(cfg Config) *spaceMeter {
-	m := &spaceMeter{freeBytes: cfg.measureFreeBytes, reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes}
+	m := &spaceMeter{
+		freeBytes: cfg.measureFreeBytes, diskBytes: cfg.measureDiskBytes(),
+		reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes,
+	}
 	if cfg.LogStore == LogStoreWAL {
 		// Space is allocated and freed by segments. One may take the disk into the reserve, and the next may be due during a
 		// snapshot.

@@ -24,6 +24,21 @@ func openWithFreeBytes(t *testing.T, cfg storage.Config) (*storage.Storage, *ato
 	return s, free
 }
 
+func TestDiskBytes_DefaultIsSizeOfFileSystem(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, storage.LogStoreBoltDB)
+	s := open(t, cfg)
+	defer closeStore(t, s)
+	size, known := storage.CapacityBytes(cfg.Dir)
+	if !known {
+		t.Skip("this system does not report the size of its disks")
+	}
+	// The margin is for a size that follows the free space of a pool.
+	if got := uint64(s.DiskBytes()); got < size/2 || got/2 > size {
+		t.Errorf("got %d bytes, want about %d", got, size)
+	}
+}
+
 func TestSpace_ReservesLogSegmentAndSnapshot(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {

@@ -110,6 +110,10 @@ func (s *Storage) NewestSnapshotIndex() uint64 {
 	return newest.at.index
 }
 
+// DiskBytes returns Config.DiskBytes or its default, or 0 if that is unknown. The size is measured only by Open,
+// because on some file systems it follows the free space of a pool.
+func (s *Storage) DiskBytes() int64 { return int64(s.space.diskBytes) }
+
 // MeasureSpace returns the state of the disk, or false if it is unknown. Call it regularly: while the last result is
 // nearly full, the store compacts the log early and keeps only one snapshot. It can block on a hung network disk.
 func (s *Storage) MeasureSpace() (Space, bool) { return s.space.measure(s.trigger.currentLogGrowth()) }

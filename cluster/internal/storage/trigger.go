@@ -21,16 +21,12 @@ const (
 	catchUpDiskPart = 8
 )
 
-func (c Config) maxCatchUpBytes() uint64 {
-	disk, known := c.DiskBytes, true
-	if disk == 0 {
-		disk, known = CapacityBytes(c.Dir)
+func maxCatchUpBytes(cfg Config, space *spaceMeter) uint64 {
+	bytes := catchUpFactor * cfg.TrailingBytes
+	if space.diskBytes > 0 {
+		bytes = min(bytes, space.diskBytes/catchUpDiskPart)
 	}
-	bytes := catchUpFactor * c.TrailingBytes
-	if known {
-		bytes = min(bytes, disk/catchUpDiskPart)
-	}
-	return max(bytes, c.TrailingBytes)
+	return max(bytes, cfg.TrailingBytes)
 }
 
 // On a nearly full disk the log is compacted early and kept short, so that it reuses its space within the reserve.
@@ -62,7 +58,7 @@ type logGrowth struct {
 }
 
 func newSnapshotTrigger(cfg Config, space *spaceMeter) *SnapshotTrigger {
-	catchUpBytes := cfg.maxCatchUpBytes()
+	catchUpBytes := maxCatchUpBytes(cfg, space)
 	return &SnapshotTrigger{
 		maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, space: space,
 		trailingBytes: cfg.TrailingBytes, catchUpBytes: catchUpBytes, tail: logTail{maxBytes: catchUpBytes},
