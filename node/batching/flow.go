@@ -15,6 +15,7 @@ const (
 	groupRevocations = "revocations"  // logouts and revocations without an application's key
 	groupUnknownKeys = "unknown keys" // logouts with a key that this node does not know, which any client can send
 	groupLogins      = "logins"       // the steps of logins, which would otherwise each wait a turn of all active users
+	groupServices    = "services"     // the last step of the logins that a service sends, which can be many and large
 	groupRequests    = "requests"     // all other requests by REST, forward auth, pages and compatibility protocols
 	groupTouches     = "touches"      // in no queue; see TouchFlow
 	groupBarriers    = "barriers"     // in no queue; see BarrierFlow
@@ -144,6 +145,9 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 		return ApplicationFlow(owner.Name)
 	case key == nil && c.GetCreateSession() != nil:
 		return Flow{Group: groupLogins, Owner: fsm.KeyOwner{Name: c.GetCreateSession().GetUser()}}
+	case c.GetCreateSession() != nil:
+		// The leader holds back whole groups for their bytes. In groupLogins, that would delay each step of every login.
+		return Flow{Group: groupServices, Owner: owner, Subgroup: policy}
 	case isLoginStep(c):
 		return Flow{Group: groupLogins, Owner: owner, Subgroup: policy}
 	}

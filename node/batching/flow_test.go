@@ -53,6 +53,21 @@ func TestFlowOf_LoginsDoNotShareGroupWithOtherRequests(t *testing.T) {
 	}
 }
 
+func TestFlowOf_ServicesCreateSessionsOutsideGroupOfOtherLogins(t *testing.T) {
+	t.Parallel()
+	groupOf := func(c *fsmpb.Command) string { return batching.FlowOf(c, fsm.New(fsm.Options{})).Group }
+	create := &fsmpb.CreateSession{User: "ann", Caller: &fsmpb.Caller{KeyHash: []byte("service")}}
+	ofService := groupOf(&fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
+	for _, step := range []*fsmpb.Command{
+		{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: &fsmpb.TakeAttempt{}}},
+		{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{User: "bob"}}},
+	} {
+		if groupOf(step) == ofService {
+			t.Errorf("%v: got the group of a service's logins, %q", step, ofService)
+		}
+	}
+}
+
 // The command has all of the user's factors, and would use up the share in which every login counts its attempt.
 func TestFlowOf_SecondFactorOfLoginIsChargedToItsUser(t *testing.T) {
 	t.Parallel()
