@@ -54,7 +54,7 @@ func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Resp
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	end, err := h.providers.VerifyLogoutToken(ctx, text)
+	end, err := h.providers.VerifyLogoutToken(ctx, text, r.Call.Address)
 	if err != nil {
 		return protocol.Response{}, err
 	}

@@ -73,17 +73,17 @@ func (c *Client) idTokenClaims(ctx context.Context, metadata *oidc.Provider, tok
 	if raw == "" {
 		return nil, nil
 	}
-	_, claims, err := c.provider.verifyToken(ctx, metadata, &oidc.Config{ClientID: c.id, Now: c.provider.config.Now}, raw)
+	token, err := c.provider.verifyToken(ctx, metadata, &oidc.Config{ClientID: c.id, Now: c.provider.config.Now}, raw)
 	if errors.Is(err, errUnverified) {
 		return nil, errInvalidIDToken
 	}
 	if err != nil {
 		return nil, err
 	}
-	if party := claims.text("azp"); party != "" && party != c.id {
+	if party := token.claims.text("azp"); party != "" && party != c.id {
 		return nil, errInvalidIDToken
 	}
-	return claims, nil
+	return token.claims, nil
 }
 
 func rawIDToken(tokens *oauth2.Token) string {

@@ -2,8 +2,9 @@ package idp
 
 import (
 	"context"
+	"net/netip"
 
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 )
 
 // A user who can edit a claim at the provider chooses the size of the responses about it. The limits on requests allow
@@ -15,14 +16,32 @@ const (
 	usualResponseBytes = 64 << 10
 )
 
-// decodingSlot is the processor slot of one login or refresh. The libraries decode a response within the call that
-// requests it. So the transport acquires the slot when a response is complete, and releases it at the next request.
-// It serves one goroutine. The methods of a nil slot do nothing.
+// decodingSlot is the processor slot of one login, refresh or logout token. The libraries decode a response within the
+// call that requests it. So the transport acquires the slot when a response is complete, and releases it at the next
+// request. It serves one goroutine. The methods of a nil slot do nothing.
 type decodingSlot struct {
-	slots   *fairqueue.Semaphore
-	waiting context.Context // bounds the wait for the slot
-	owner   string          // owners take turns
-	held    func()          // releases the slot; nil = it is not held
+	acquire func(bytes int) (release func(), err error) // release is nil if so many bytes need no slot
+	held    func()                                      // releases the slot; nil = it is not held
+}
+
+// newResponseSlot returns the slot for the responses about one user. Owners take turns, and ctx bounds their waits.
+func (p *provider) newResponseSlot(ctx context.Context, owner string) *decodingSlot {
+	return &decodingSlot{acquire: func(bytes int) (func(), error) {
+		switch {
+		case bytes <= cheapResponseBytes:
+			return nil, nil
+		case bytes <= usualResponseBytes:
+			return p.decodings.AcquireAsMember(ctx, "usual", owner)
+		}
+		return p.decodings.AcquireAsMember(ctx, "large", owner)
+	}}
+}
+
+// newLogoutTokenSlot returns the slot for a token that any client may have sent. Even a short one takes milliseconds,
+// because a token without a key ID is checked against every key. Allocations take turns, and so do their subnets.
+func (ps *Providers) newLogoutTokenSlot(ctx context.Context, from netip.Addr) *decodingSlot {
+	path := []string{"", clientnet.Allocation(from).String(), clientnet.Subnet(from).String()}
+	return &decodingSlot{acquire: func(int) (func(), error) { return ps.logoutTokens.AcquireAt(ctx, path) }}
 }
 
 type decodingSlotKey struct{}
@@ -38,16 +57,12 @@ func decodingSlotOf(ctx context.Context) *decodingSlot {
 	return s
 }
 
-// acquireFor precedes the decoding of a response. Errors: those of fairqueue.Semaphore.Acquire.
-func (s *decodingSlot) acquireFor(responseBytes int) (err error) {
-	if s == nil || responseBytes <= cheapResponseBytes {
-		return nil
+// acquireFor precedes the decoding of a response or token, unless the slot is held. Errors: those of
+// fairqueue.Semaphore.Acquire.
+func (s *decodingSlot) acquireFor(bytes int) (err error) {
+	if s != nil && s.held == nil {
+		s.held, err = s.acquire(bytes)
 	}
-	flow := "usual"
-	if responseBytes > usualResponseBytes {
-		flow = "large"
-	}
-	s.held, err = s.slots.AcquireAsMember(s.waiting, flow, s.owner)
 	return err
 }
 

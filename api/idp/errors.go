@@ -133,7 +133,7 @@ func (t userInfoTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	default:
 		b.err = fmt.Errorf("status %d", b.status)
 	}
-	return b.toHTTP(r)
+	return b.RoundTrip(r)
 }
 
 // requiresToken reports whether the endpoint rejects r without its token. If so, a page in response to r is about the

@@ -8,3 +8,6 @@ func (ps *Providers) SetDecodingSlots(slots *fairqueue.Semaphore) {
 		p.decodings = slots
 	}
 }
+
+// SetLogoutTokenSlots replaces the slots for the signature checks of logout tokens. No request may be in progress.
+func (ps *Providers) SetLogoutTokenSlots(slots *fairqueue.Semaphore) { ps.logoutTokens = slots }

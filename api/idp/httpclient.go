@@ -3,11 +3,14 @@ package idp
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 const (
@@ -32,7 +35,8 @@ type bufferedResponse struct {
 	err    error
 }
 
-func (b bufferedResponse) toHTTP(r *http.Request) (*http.Response, error) {
+// RoundTrip implements http.RoundTripper. It returns b for any request.
+func (b bufferedResponse) RoundTrip(r *http.Request) (*http.Response, error) {
 	if b.err != nil {
 		return nil, b.err
 	}
@@ -64,7 +68,7 @@ func newBoundedTransport(c Config) boundedTransport {
 
 // RoundTrip implements http.RoundTripper.
 func (t boundedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	return t.fetch(r).toHTTP(r)
+	return t.fetch(r).RoundTrip(r)
 }
 
 func (t boundedTransport) fetch(r *http.Request) (b bufferedResponse) {
@@ -101,12 +105,11 @@ type cachingTransport struct {
 	timeout   time.Duration // of one fetch
 	now       func() time.Time
 
-	mu      sync.Mutex
-	cache   map[string]*cachedResponse // by URL; two entries unless the provider changes its URLs
-	lastErr error                      // of the last fetch
+	mu    sync.Mutex
+	cache map[string]*cachedResponse // by URL; two entries unless the provider changes its URLs
 }
 
-// cachedResponse is one fetch of a URL.
+// cachedResponse is one fetch of a URL, including its redirects.
 type cachedResponse struct {
 	began time.Time
 	done  chan struct{}
@@ -125,20 +128,41 @@ func (c *cachedResponse) await(ctx context.Context) error {
 	}
 }
 
-// lastFetchError returns the error of the last fetch, or nil.
-func (t *cachingTransport) lastFetchError() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.lastErr
-}
-
 // RoundTrip implements http.RoundTripper.
 func (t *cachingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	cached, err := t.fetchSince(r, time.Time{})
+	if err != nil {
+		return nil, err
+	}
+	return cached.response.RoundTrip(r)
+}
+
+// fetchSince returns a finished fetch that has begun at since or later. It waits for an earlier one to leave the cache.
+// Errors: those of the request's context, and of contract.TakeTurn.
+func (t *cachingTransport) fetchSince(r *http.Request, since time.Time) (*cachedResponse, error) {
 	cached := t.joinOrStartFetch(r)
+	if cached.began.Before(since) {
+		if err := t.awaitExpiry(r.Context(), cached); err != nil {
+			return nil, err
+		}
+		cached = t.joinOrStartFetch(r)
+	}
 	if err := cached.await(r.Context()); err != nil {
 		return nil, err
 	}
-	return cached.response.toHTTP(r)
+	return cached, contract.TakeTurn(r.Context()) // the end of a fetch releases all its callers at once
+}
+
+func (t *cachingTransport) awaitExpiry(ctx context.Context, cached *cachedResponse) error {
+	if err := cached.await(ctx); err != nil {
+		return err
+	}
+	select {
+	case <-time.After(cached.expiry.Sub(t.now())):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (t *cachingTransport) joinOrStartFetch(r *http.Request) *cachedResponse {
@@ -160,26 +184,20 @@ func (t *cachingTransport) joinOrStartFetch(r *http.Request) *cachedResponse {
 func (t *cachingTransport) fill(cached *cachedResponse, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), t.timeout)
 	defer cancel()
-	response := t.transport.fetch(r.WithContext(ctx))
+	response := t.fetchWithRedirects(r.WithContext(ctx))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	cached.response = response
 	cached.expiry = t.now().Add(responseTTL)
-	t.lastErr = response.err
 	close(cached.done)
 }
 
-// staleFor reports whether the response for url predates since, and for how long it stays in the cache. It waits for a
-// running fetch, and reports false if ctx ends that wait.
-func (t *cachingTransport) staleFor(ctx context.Context, url string, since time.Time) (_ time.Duration, isStale bool) {
-	t.mu.Lock()
-	cached := t.cache[url]
-	t.mu.Unlock()
-	if cached == nil {
-		return 0, true
+func (t *cachingTransport) fetchWithRedirects(r *http.Request) bufferedResponse {
+	response, err := (&http.Client{Transport: t.transport}).Do(r)
+	if err != nil {
+		return bufferedResponse{err: errors.Unwrap(err)} // the caller's client wraps it in a *url.Error again
 	}
-	if err := cached.await(ctx); err != nil {
-		return 0, false
-	}
-	return cached.expiry.Sub(t.now()), cached.began.Before(since)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	return bufferedResponse{status: response.StatusCode, header: response.Header, body: body, err: err}
 }

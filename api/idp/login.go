@@ -230,7 +230,7 @@ func (c *Client) redeemInTurn(ctx context.Context, a openAttempt, code string, f
 	// The provider keeps working if the browser leaves, so that must not free the slot.
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(contract.WithoutTurns(ctx)), deadline)
 	defer cancel()
-	slot := &decodingSlot{slots: p.decodings, waiting: ctx, owner: p.redemptions.ownerOf(from)}
+	slot := p.newResponseSlot(ctx, p.redemptions.ownerOf(from))
 	defer slot.release()
 	auth, err := c.redeemCode(slot.attachTo(ctx), a, code)
 	if errors.Is(err, errProviderDown) {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -45,8 +46,11 @@ func decodeJWTPart(token string, partIndex int, to any) error {
 func errInvalidToken(message string) error { return session.Invalid("logout_token", "%s", message) }
 
 // VerifyLogoutToken verifies a token of OpenID Connect Back-Channel Logout 1.0, and returns the sessions that it
-// selects. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read), CodeOverloaded.
-func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*contract.ProviderLogout, error) {
+// selects. from is the sender's address. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read),
+// CodeOverloaded.
+func (ps *Providers) VerifyLogoutToken(
+	ctx context.Context, token string, from netip.Addr,
+) (*contract.ProviderLogout, error) {
 	if !jsonlimit.IsCheapToken(token) {
 		return nil, errInvalidToken("logout_token is not a signed token (JWT), or has too many or extreme values")
 	}
@@ -62,7 +66,9 @@ func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*cont
 		ps.warnings.Log(ps.config.Logger, slog.LevelWarn, "issuer", "rejected a logout token", slog.Any("error", err))
 		return nil, err
 	}
-	end, err := p.verifyLogoutToken(ctx, token)
+	slot := ps.newLogoutTokenSlot(ctx, from)
+	defer slot.release()
+	end, err := p.verifyLogoutToken(slot.attachTo(ctx), token)
 	if session.CodeOf(err) == session.CodeInvalid {
 		p.warn("rejected a logout token", err)
 	}
@@ -88,24 +94,22 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 	}
 	// The library's audience check accepts only one client ID, but a provider may have several.
 	config := &oidc.Config{SkipClientIDCheck: true, SkipExpiryCheck: true}
-	token, claims, err := p.verifyToken(ctx, metadata, config, rawToken)
+	token, err := p.verifyToken(ctx, metadata, config, rawToken)
 	if errors.Is(err, errUnverified) {
 		return nil, errInvalidToken("the token's signature or algorithm is not the provider's, or a claim is malformed")
-	}
-	if errors.Is(err, fairqueue.ErrShed) {
-		return nil, err
 	}
 	if err != nil {
 		return nil, p.reportKeysUnavailable(err)
 	}
-	if err := checkLogoutClaims(token, claims, p.config.Now()); err != nil {
+	if err := checkLogoutClaims(token, p.config.Now()); err != nil {
 		return nil, err
 	}
+	// The token ID is hashed like a subject. The issuer suffix keeps the two kinds of hash from colliding.
+	id := session.ProviderIdentity{Issuer: p.issuer + " jti", Subject: token.claims.text("jti")}
 	end := &contract.ProviderLogout{
-		ProviderIdentity: session.ProviderIdentity{Issuer: p.issuer, Subject: token.Subject, SID: claims.text("sid")},
-		// The token ID is hashed like a subject. The issuer suffix keeps the two kinds of hash from colliding.
-		Token:       contract.SubjectHash(session.ProviderIdentity{Issuer: p.issuer + " jti", Subject: claims.text("jti")}),
-		TokenExpiry: token.IssuedAt.Add(maxTokenAge),
+		ProviderIdentity: session.ProviderIdentity{Issuer: p.issuer, Subject: token.Subject, SID: token.claims.text("sid")},
+		Token:            contract.SubjectHash(id),
+		TokenExpiry:      token.IssuedAt.Add(maxTokenAge),
 	}
 	if !token.Expiry.IsZero() && token.Expiry.Before(end.TokenExpiry) {
 		end.TokenExpiry = token.Expiry
@@ -126,7 +130,8 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*con
 	return end, nil
 }
 
-func checkLogoutClaims(token *oidc.IDToken, claims claimSet, now time.Time) error {
+func checkLogoutClaims(token verifiedToken, now time.Time) error {
+	claims := token.claims
 	events := decodeClaim[claimSet](claims["events"])
 	isLogout := decodeClaim[claimSet](events[logoutEvent]) != nil
 	_, hasNonce := claims["nonce"]
@@ -151,8 +156,11 @@ func checkLogoutClaims(token *oidc.IDToken, claims claimSet, now time.Time) erro
 	return nil
 }
 
-// reportKeysUnavailable logs the cause, and returns an error without it.
+// reportKeysUnavailable logs the cause, and returns an error without it. It returns an overload of this node as it is.
 func (p *provider) reportKeysUnavailable(cause error) error {
+	if errors.Is(cause, fairqueue.ErrShed) {
+		return cause
+	}
 	p.warn("cannot verify a back-channel logout: the identity provider's keys are unavailable", cause)
 	return session.Errorf(session.CodeUnavailable,
 		"the identity provider's keys cannot be read, so the token cannot be verified; send it again later")

@@ -5,8 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
+	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 )
@@ -53,23 +53,8 @@ func (p *provider) probeKeys(ctx context.Context) (*oidc.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys, err := endpointOf(metadata, "jwks_uri")
-	if err != nil {
+	if _, err := p.fetchKeys(ctx, metadata, time.Time{}); err != nil {
 		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, p.config.Timeout)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, keys.String(), nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := p.cached.Do(r)
-	if err != nil {
-		return nil, fmt.Errorf("read the keys: %w", err)
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("read the keys: %s returned status %d", keys, response.StatusCode)
 	}
 	return metadata, nil
 }

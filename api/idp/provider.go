@@ -17,16 +17,17 @@ import (
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
 
-// discoveryTTL is how long a provider's discovery document is cached. Its keys are fetched again whenever a token names
-// an unknown key.
+// discoveryTTL is how long a provider's discovery document and keys are cached. The keys are also fetched again
+// whenever they reject a token.
 const discoveryTTL = time.Hour
 
 // Providers holds the identity providers of one node. Its methods are safe for concurrent use.
 type Providers struct {
-	config   Config
-	all      []*provider
-	clients  []*Client
-	warnings loglimit.Limiter // that concern no single provider
+	config       Config
+	all          []*provider
+	clients      []*Client
+	warnings     loglimit.Limiter     // that concern no single provider
+	logoutTokens *fairqueue.Semaphore // see newLogoutTokenSlot
 
 	// refreshing outlives the context of Run, so that a node that stops loses no refresh token. Close ends it.
 	refreshing     context.Context
@@ -51,6 +52,7 @@ type provider struct {
 	mu           sync.Mutex
 	metadata     *oidc.Provider
 	discoveredAt time.Time
+	keys         *keySet // see rememberKeys; nil = none yet
 }
 
 // New returns the providers of c, which must be valid. It sends no request. Only the values of ctx are used.
@@ -65,7 +67,7 @@ func New(ctx context.Context, c Config) (*Providers, error) {
 	if c.ReportRejection == nil {
 		c.ReportRejection = func(contract.RejectedLogin) {}
 	}
-	ps := &Providers{config: c}
+	ps := &Providers{config: c, logoutTokens: fairqueue.NewProcessorSemaphore("logout tokens")}
 	ps.refreshing, ps.abortRefreshes = context.WithCancel(context.WithoutCancel(ctx))
 	for _, i := range c.Issuers {
 		p := ps.byIssuer(i.URL)
@@ -128,7 +130,7 @@ func (p *provider) cachedMetadata(ctx context.Context) (*oidc.Provider, error) {
 	discovered, err := p.discover(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err == nil && !p.hasFreshMetadataLocked() { // concurrent callers share the first result, which caches the keys
+	if err == nil && !p.hasFreshMetadataLocked() {
 		p.metadata = discovered
 		p.discoveredAt = p.config.Now()
 	}

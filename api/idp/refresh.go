@@ -20,7 +20,7 @@ var errTokenLost = errors.New("the refresh token was lost with an earlier respon
 // errRefused only if the provider refuses the user.
 func (c *Client) refresh(ctx context.Context, metadata *oidc.Provider, t *sessionTokens) (profile, error) {
 	// The wait has no deadline, because the response may hold the only valid refresh token.
-	slot := &decodingSlot{slots: c.provider.decodings, waiting: ctx, owner: "user " + t.Subject}
+	slot := c.provider.newResponseSlot(ctx, "user "+t.Subject)
 	defer slot.release()
 	ctx = slot.attachTo(ctx)
 	response, err := c.useRefreshToken(ctx, metadata, t)
