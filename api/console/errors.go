@@ -109,7 +109,7 @@ func errorText(e *session.Error) string {
 	case session.CodeUnauthenticated:
 		return "The name or password is incorrect."
 	case session.CodeThrottled:
-		return "Too many wrong passwords. Try again in " + formatDuration(e.RetryAfter+time.Second-1) + "."
+		return "Too many failed attempts. Try again in " + formatDuration(e.RetryAfter+time.Second-1) + "."
 	case session.CodeNoQuorum:
 		return "A majority of the servers is unreachable."
 	case session.CodeOutcomeUnknown, session.CodeIndexTimeout:

@@ -121,7 +121,7 @@ func TestLogin_ShowsThrottleDelay(t *testing.T) {
 		if p.StatusCode != http.StatusTooManyRequests {
 			continue
 		}
-		p.want(t, http.StatusTooManyRequests, "Too many wrong passwords. Wait 30 seconds, then try again.")
+		p.want(t, http.StatusTooManyRequests, "Too many failed attempts. Wait 30 seconds, then try again.")
 		if p.Header.Get("Retry-After") == "" {
 			t.Error("there is no Retry-After")
 		}
