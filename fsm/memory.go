@@ -92,6 +92,12 @@ func (f freeUserMemory) isReservedFrom(heldBytes int64) bool {
 	return f.bytes < f.reserveBytes && heldBytes > f.bytes
 }
 
+// isReservedFromPolicy is isReservedFrom for the services of a policy. Each policy can take half of what it finds free,
+// and one service can have many. So the last eighth of the reserve is only for users.
+func (f freeUserMemory) isReservedFromPolicy(heldBytes int64) bool {
+	return f.isReservedFrom(heldBytes + f.reserveBytes/8)
+}
+
 // checkMemoryGrowth returns an error if adding bytes of non-application data would exceed its part of the budget.
 func (s *state) checkMemoryGrowth(bytes int) *session.Error {
 	if s.freeUserMemoryAfter(bytes).isExhausted() {
@@ -100,13 +106,12 @@ func (s *state) checkMemoryGrowth(bytes int) *session.Error {
 	return nil
 }
 
-// checkUserGrowth is checkMemoryGrowth for the sessions of a user. user is 0 if it has no record.
+// checkUserGrowth is checkMemoryGrowth for the sessions of a user. user is 0 if it has no record. The sessions that
+// services have created do not count as the user's here, or a service could make a chosen user's logins fail.
 func (s *state) checkUserGrowth(user userSlot, bytes int) *session.Error {
 	var heldBytes int64
 	if user != 0 {
-		for _, kib := range s.users.links.At(user).chargedKiB {
-			heldBytes += int64(kib) << 10
-		}
+		heldBytes = int64(s.users.links.At(user).ownKiB) << 10
 	}
 	if free := s.freeUserMemoryAfter(bytes); free.isExhausted() || free.isReservedFrom(heldBytes) {
 		return s.errOutOfMemory()

@@ -97,7 +97,7 @@ func (s *state) checkServiceGrowth(policy uint8, owner string, bytes int) *sessi
 	switch {
 	case free.isExhausted():
 		return s.errOutOfMemory()
-	case free.isReservedFrom(charged) || charged+int64(bytes) > factor*free.bytes:
+	case free.isReservedFromPolicy(charged) || charged+int64(bytes) > factor*free.bytes:
 		return s.errServiceQuota(policy)
 	}
 	return nil

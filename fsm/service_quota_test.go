@@ -289,6 +289,52 @@ func TestServiceQuota_SeveralQuotasLeaveReserve(t *testing.T) {
 	s.must(s.passwordLogin(s.nextKey(), "ann"))
 }
 
+func TestServiceQuota_ManyPoliciesLeaveRoomForUsers(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	var policies []string
+	for i := range contract.MaxPoliciesPerUser {
+		policies = append(policies, fmt.Sprint("policy", i))
+		s.must(putPolicy(timers(policies[i], 60_000, 0, 0)))
+	}
+	service := account("many", "a hash", fsmpb.Role_ROLE_SERVICE)
+	service.Policies = &fsmpb.NameList{Names: policies}
+	s.must(putUser(service))
+	key := s.nextKey()
+	s.must(s.passwordLogin(key, "many"))
+	for _, policy := range policies {
+		for fits := true; fits; {
+			login := s.loginBy(key)
+			login.GetCreateSession().Policy = policy
+			fits = s.fits(login)
+		}
+	}
+	if got := s.m.UserMemoryUsage(); got < 0.99 || got > 255.0/256 {
+		t.Errorf("got a usage of %.4f, want a 256th to be free", got)
+	}
+	s.must(s.passwordLogin(s.nextKey(), "ann"))
+}
+
+func TestServiceQuota_SessionsOfServiceKeepNoUserFromReserve(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	for range 256 { // the user quota
+		login := s.loginBy(greedyKey)
+		login.GetCreateSession().User = "ann"
+		s.must(login)
+	}
+	for _, service := range []int{greedyKey, modestKey} {
+		for s.fits(s.loginBy(service)) {
+		}
+	}
+	for s.fits(s.passwordLogin(s.nextKey(), serviceNames[greedyKey])) {
+	}
+	if used, available := s.m.UserMemory(); available-used >= available/32 {
+		t.Fatalf("%d of %d bytes are used, want the last 32nd to be reached", used, available)
+	}
+	s.must(s.passwordLogin(s.nextKey(), "ann"))
+}
+
 func TestServiceQuota_IsReleasedWithTheSessions(t *testing.T) {
 	t.Parallel()
 	s := newServices(t)

@@ -177,6 +177,7 @@ type userLinks struct {
 	roots      [2]sessionSlot // roots of the user's treaps of unrevoked sessions, indexed by permanenceIndex
 	nextPurge  userSlot
 	chargedKiB [2]uint32 // against the user's quotas, indexed by permanenceIndex
+	ownKiB     uint32    // the part of both charges that no service has created
 }
 
 func (l *userLinks) ringHead(permanent bool) *sessionSlot {

@@ -45,7 +45,12 @@ func (s *state) adjustCharges(r *sessionRec, delta int64) {
 	s.sessions.adjustServiceCharge(r, delta)
 	s.adjustServiceNameCharge(r, delta)
 	s.sessions.adjustRenewalReserve(r, delta)
-	s.users.addCharge(r, delta*s.chargeKiB(r))
+	kib := delta * s.chargeKiB(r)
+	s.users.addCharge(r, kib)
+	if !s.sessions.isFromService(r) {
+		links := s.users.links.At(r.user)
+		links.ownKiB = uint32(int64(links.ownKiB) + kib)
+	}
 }
 
 func (us *userTable) addCharge(r *sessionRec, kib int64) {

@@ -17,7 +17,7 @@ import (
 // TestMemoryBytes_CoverTheHeap measures them.
 const (
 	SessionRecordBytes = 264
-	UserRecordBytes    = 116
+	UserRecordBytes    = 120
 )
 
 const (
