@@ -19,9 +19,10 @@ import (
 // protocolRoute is one route of a protocol other than REST.
 type protocolRoute struct {
 	protocol.Route
-	name       string   // protocol name
-	perSite    bool     // see protocol.Protocol
-	operations []string // operations that have metric series
+	name               string   // protocol name
+	perSite            bool     // see protocol.Protocol
+	rejectsCrossOrigin bool     // see protocol.Protocol
+	operations         []string // operations that have metric series
 }
 
 // operationKey is the Echo context key for the protocol operation to log.
@@ -53,7 +54,9 @@ func (rt *router) mountProtocols(e *echo.Echo, protocols []protocol.Protocol) {
 			if slices.Contains(r.Methods, http.MethodGet) && !slices.Contains(r.Methods, http.MethodHead) {
 				r.Methods = append(slices.Clone(r.Methods), http.MethodHead)
 			}
-			m := &protocolRoute{Route: r, name: p.Name, perSite: p.PerSite, operations: p.Operations}
+			m := &protocolRoute{
+				Route: r, name: p.Name, perSite: p.PerSite, rejectsCrossOrigin: p.RejectsCrossOrigin, operations: p.Operations,
+			}
 			handler := func(c echo.Context) error { return rt.serveProtocol(c, m) }
 			paths := []string{r.Path}
 			if r.Below {
@@ -85,6 +88,9 @@ func (rt *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 		allowed := strings.Join(route.Methods, ", ")
 		c.Response().Header().Set(echo.HeaderAllow, allowed)
 		return &httpx.StatusError{Status: http.StatusMethodNotAllowed, Coded: session.Invalid("", "takes %s only", allowed)}
+	}
+	if route.rejectsCrossOrigin && httpx.IsUnapprovedCrossOrigin(r) {
+		return session.Errorf(session.CodeForbidden, "a page of another origin must not send this request")
 	}
 	if err := httpx.RequireUncompressed(r); err != nil {
 		return err

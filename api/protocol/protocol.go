@@ -34,6 +34,10 @@ type Protocol struct {
 	// PerSite gives the protocol's calls the audience of the requested site. Otherwise their audience is Name, for which
 	// session.Audience.Scopes must grant scopes if the protocol accepts keys.
 	PerSite bool
+	// RejectsCrossOrigin makes the server reject, with CodeForbidden, a POST that a page of any other origin can have a
+	// browser send. A protocol that checks passwords needs it, or its own check of Request.SameOrigin: such a page could
+	// otherwise get the logins from its visitor's address throttled.
+	RejectsCrossOrigin bool
 	// Operations lists the valid values of Response.Operation. Others are counted as "other", so that clients cannot
 	// create metric series.
 	Operations []string

@@ -96,7 +96,7 @@ type handler struct {
 func New(config Config, service Service) protocol.Protocol {
 	r := &handler{config: config, service: service}
 	return protocol.Protocol{
-		Name: Name, Operations: actionNames(),
+		Name: Name, Operations: actionNames(), RejectsCrossOrigin: true,
 		Routes: []protocol.Route{{
 			Path: config.Path, Below: true, Methods: []string{http.MethodPost}, Revokes: true,
 			Serve: r.serve, Fail: errorResponse,

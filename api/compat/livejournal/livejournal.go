@@ -69,7 +69,7 @@ func New(c Config, service Service) protocol.Protocol {
 		}
 	}
 	return protocol.Protocol{
-		Name: "livejournal", Operations: supportedRequestModes(),
+		Name: "livejournal", Operations: supportedRequestModes(), RejectsCrossOrigin: true,
 		Routes: []protocol.Route{
 			flat(FlatPath), flat(OldFlatPath),
 			{

@@ -42,7 +42,7 @@ type handler struct{ service Service }
 func New(path string, service Service) protocol.Protocol {
 	r := &handler{service: service}
 	return protocol.Protocol{
-		Name: Name, Operations: methodNames(),
+		Name: Name, Operations: methodNames(), RejectsCrossOrigin: true,
 		Routes: []protocol.Route{
 			{Path: path, Methods: []string{http.MethodPost}, Revokes: true, Serve: r.serve, Fail: errorResponse},
 		},

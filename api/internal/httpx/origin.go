@@ -2,9 +2,11 @@ package httpx
 
 import (
 	"cmp"
+	"mime"
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +25,20 @@ func IsSameOrigin(r *http.Request) bool {
 		return false
 	}
 	return origin.Scheme == "https" || (origin.Scheme == "http" && isLoopback(origin.Hostname()))
+}
+
+// safelistedTypes are the content types for which a browser sends no CORS preflight (Fetch Standard, "CORS-safelisted
+// request-header").
+var safelistedTypes = []string{"application/x-www-form-urlencoded", "multipart/form-data", "text/plain"}
+
+// IsUnapprovedCrossOrigin reports whether a browser may have sent a POST for a page of another origin without a CORS
+// preflight. A node approves no preflight, but a proxy in front of it can.
+func IsUnapprovedCrossOrigin(r *http.Request) bool {
+	if new(http.CrossOriginProtection).Check(r) == nil {
+		return false
+	}
+	contentType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	return err != nil || slices.Contains(safelistedTypes, contentType)
 }
 
 // RequestOrigin returns the origin of a page that needs the session cookie. Browsers accept that only over HTTPS,
