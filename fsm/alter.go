@@ -37,6 +37,11 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	if err != nil {
 		return withField("attributes", err)
 	}
+	if c.IdleMs != nil {
+		if err := s.checkSessionGrowth(rec, s.idleOverrideGrowth(rec, idle)); err != nil {
+			return err
+		}
+	}
 	victims, err := s.planQuotaEviction(s.attributeGrowth(presented.slot, blob))
 	if err != nil {
 		return err
@@ -51,6 +56,13 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	}
 	s.setResultFromPresentedKey(presented, r)
 	return nil
+}
+
+// idleOverrideGrowth returns the bytes that setIdleTimeout would add.
+func (s *state) idleOverrideGrowth(r *sessionRec, idle time.Duration) int {
+	x := s.sessions.optionalFieldsOf(r)
+	x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.at(r.policy).SessionTouchWindow(idle).Milliseconds()
+	return int(s.sessions.optionalFieldsGrowth(r, r.flags|sessionIdleOverride, x))
 }
 
 // checkReservedAttributeChanges is checkAttributeChanges for reserved attributes, which only protocol handlers may

@@ -98,6 +98,7 @@ func (ss *sessionTable) setClaims(slot sessionSlot, claims sessionClaims) {
 	rec := ss.mutable(slot)
 	x := ss.optionalFieldsOf(rec)
 	ss.arena.Replace(&x.relations, relations.encode())
-	setFlag(&rec.flags, sessionHasRelations, x.relations != 0)
-	ss.setOptionalFields(rec, x)
+	flags := rec.flags
+	setFlag(&flags, sessionHasRelations, x.relations != 0)
+	ss.setFlagsAndOptionalFields(rec, flags, x)
 }

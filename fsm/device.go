@@ -134,8 +134,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 		keyExpiryMS: s.ClockMS + c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(slices.Concat(c.Secret, c.PublicKey)),
 	}
 	s.adjustCharges(rec, -1)
-	rec.flags |= sessionNeedsDevice
-	s.sessions.setOptionalFields(rec, x)
+	s.sessions.setFlagsAndOptionalFields(rec, rec.flags|sessionNeedsDevice, x)
 	s.adjustCharges(rec, 1)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
 	s.emitSessionEvent(slot, Event{Kind: EventDeviceBound})

@@ -236,8 +236,7 @@ func (t *sessionTimers) setIdleTimeout(slot sessionSlot, idle time.Duration) {
 	rec := t.sessions.mutable(slot)
 	x := t.sessions.optionalFieldsOf(rec)
 	x.idleMS, x.windowMS = idle.Milliseconds(), t.policies.at(rec.policy).SessionTouchWindow(idle).Milliseconds()
-	rec.flags |= sessionIdleOverride
-	t.sessions.setOptionalFields(rec, x)
+	t.sessions.setFlagsAndOptionalFields(rec, rec.flags|sessionIdleOverride, x)
 	t.schedule(slot)
 }
 

@@ -62,7 +62,7 @@ func (s *state) userMemory(changed *session.Application) (used, available int64)
 	bytes := s.applications.MemoryBytes()
 	reserved := max(bytes.Charged, s.applications.ReservedBytes(changed))
 	// Subtracting the charge would lend users its excess, and the end of an application's sessions would recall that.
-	used = bytes.Total - bytes.Held - s.users.applicationBytes
+	used = bytes.Total - bytes.Held - s.users.applicationBytes + s.tickleReserveBytes()
 	return used, s.budget.Bytes() - min(reserved, s.budget.ApplicationBytes())
 }
 

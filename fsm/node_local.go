@@ -69,11 +69,11 @@ func (ss *sessionTable) setOwnerNode(slot sessionSlot, owned uint8) {
 	rec := ss.mutable(slot)
 	ss.adjustNodeCounts(rec, -1, true)
 	x := ss.optionalFieldsOf(rec)
-	rec.flags, x.node = rec.flags&^sessionNodeLocal|owned, 0
+	x.node = 0
 	if owned != 0 {
 		x.node = ss.ensureOwnerNodeIndex(ss.env.Origin)
 	}
-	ss.setOptionalFields(rec, x)
+	ss.setFlagsAndOptionalFields(rec, rec.flags&^sessionNodeLocal|owned, x)
 	ss.adjustNodeCounts(rec, 1, true)
 }
 

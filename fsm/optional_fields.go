@@ -75,3 +75,20 @@ func (ss *sessionTable) setOptionalFields(r *sessionRec, x optionalFields) {
 	ss.arena.Free(r.optional)
 	r.optional = ss.arena.Put(encoded)
 }
+
+// setFlagsAndOptionalFields is setOptionalFields for a stored session whose flags change, too.
+func (ss *sessionTable) setFlagsAndOptionalFields(r *sessionRec, flags uint8, x optionalFields) {
+	ss.adjustTickleReserve(r, -1)
+	r.flags = flags
+	ss.setOptionalFields(r, x)
+	ss.adjustTickleReserve(r, 1)
+}
+
+// optionalFieldsGrowth returns the bytes that setFlagsAndOptionalFields would add. flags must require optional fields.
+func (ss *sessionTable) optionalFieldsGrowth(r *sessionRec, flags uint8, x optionalFields) int64 {
+	bytes := mem.BlobSize(len(x.appendTo(make([]byte, 0, 128), flags)))
+	if r.optional != 0 {
+		bytes -= mem.BlobSize(len(ss.arena.Get(r.optional)))
+	}
+	return bytes
+}

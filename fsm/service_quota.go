@@ -31,7 +31,7 @@ func (ss *sessionTable) isFromService(r *sessionRec) bool {
 }
 
 // serviceSessionBytes is charged for each session of a service, besides its blobs. It includes a user record, which the
-// session may be alone in keeping, and the optional fields, which a touch can add without a check of the memory.
+// session may be alone in keeping, and the optional fields, which change without an adjustment.
 const serviceSessionBytes = budget.SessionRecordBytes + budget.UserRecordBytes + optionalFieldsBytes
 
 // optionalFieldsBytes is the size class of optionalFields with an idle timeout and relations.

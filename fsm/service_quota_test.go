@@ -246,6 +246,45 @@ func TestServiceQuota_CoversRenewalsOfDevices(t *testing.T) {
 	}
 }
 
+func TestServiceQuota_CoversTickles(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	policy := timers(serviceNames[greedyKey], 60_000, 0, 0)
+	policy.InactivityMs = ptr(int64(120_000))
+	s.must(putPolicy(policy))
+	first := s.last + 1
+	for s.fits(s.loginBy(greedyKey)) {
+	}
+	used, stored := s.m.UserMemoryBytes(), s.m.MemoryBytes()
+	s.clock += 1000
+	for key := first; key < s.last; key++ {
+		tickle := touch(key)
+		tickle.GetTouchSession().Tickle = true
+		s.must(tickle)
+	}
+	if s.m.MemoryBytes() <= stored {
+		t.Fatal("the tickles have stored nothing")
+	}
+	if got := s.m.UserMemoryBytes(); got != used {
+		t.Errorf("the tickles have taken %d bytes of free memory", got-used)
+	}
+}
+
+func TestServiceQuota_BoundsIdleTimeoutsOfSessions(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	first := s.last + 1
+	for s.fits(s.loginBy(greedyKey)) {
+	}
+	used := s.m.UserMemoryBytes()
+	for key := first; key < s.last; key++ {
+		s.fits(alter(&fsmpb.AlterSession{KeyHash: bytesOf(keyOf(key)), IdleMs: ptr(int64(30_000))}))
+	}
+	if got := s.m.UserMemoryBytes() - used; got > 1<<10 { // what the rejected login has left
+		t.Errorf("the timeouts have taken %d bytes beyond the quota", got)
+	}
+}
+
 func TestServiceQuota_AnonymousSessionsLeaveRoomForLogins(t *testing.T) {
 	t.Parallel()
 	s := newServices(t)

@@ -102,6 +102,7 @@ type sessionTable struct {
 	permanentRevoked                       int // covered by a bulk revocation, permanent
 
 	serviceBytes        [math.MaxUint8 + 1]int64 // by policy; see adjustServiceCharge
+	tickleReserveBytes  [math.MaxUint8 + 1]int64 // by policy; see adjustTickleReserve
 	renewalReserveBytes int64                    // see adjustRenewalReserve
 }
 
@@ -208,6 +209,7 @@ func (s *state) storeSession(rec sessionRec) sessionSlot {
 	ss.n++
 	s.adjustSessionCounts(&rec, 1)
 	s.adjustCharges(&rec, 1)
+	ss.adjustTickleReserve(&rec, 1)
 	return slot
 }
 
@@ -226,6 +228,7 @@ func (s *state) removeSession(slot sessionSlot, cause SessionEndCause) {
 	sessionKeys{s}.ended(slot, cause)
 	s.sessions.dropKeyHistory(slot)
 	s.adjustCharges(ss.at(slot), -1) // while it has its tokens
+	ss.adjustTickleReserve(&rec, -1)
 	s.unindexRelations(slot)
 	s.sessions.freeDeviceBinding(slot)
 	s.adjustSessionCounts(&rec, -1)

@@ -204,8 +204,7 @@ func (t *sessionTimers) recordActivity(slot sessionSlot, r *sessionRec, p *polic
 	}
 	p.inactive.remove(slot)
 	x.activityMS = 0
-	r.flags &^= sessionTickled
-	t.sessions.setOptionalFields(r, x)
+	t.sessions.setFlagsAndOptionalFields(r, r.flags&^sessionTickled, x)
 }
 
 // saveLastActivity saves the last activity separately before a tickle advances the last use.
@@ -216,8 +215,7 @@ func (t *sessionTimers) saveLastActivity(slot sessionSlot, r *sessionRec, p *pol
 	p.inactive.push(slot, r.lastUseMS)
 	x := t.sessions.optionalFieldsOf(r)
 	x.activityMS = r.lastUseMS
-	r.flags |= sessionTickled
-	t.sessions.setOptionalFields(r, x)
+	t.sessions.setFlagsAndOptionalFields(r, r.flags|sessionTickled, x)
 }
 
 // setLastUse sets the last use of an active session and repositions it in the treaps of its user and its client
