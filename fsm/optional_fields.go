@@ -66,7 +66,8 @@ func parseOptionalFields(b []byte) (x optionalFields) {
 	return x
 }
 
-// setOptionalFields stores x in the record if the record's flags require optional fields.
+// setOptionalFields stores x in the record if the record's flags require optional fields. A change of a stored
+// session's flags needs setFlagsAndOptionalFields, which keeps the accounted bytes right.
 func (ss *sessionTable) setOptionalFields(r *sessionRec, x optionalFields) {
 	var encoded []byte
 	if r.flags&flagsWithOptionalFields != 0 {

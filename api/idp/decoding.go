@@ -37,7 +37,7 @@ func (p *provider) newResponseSlot(ctx context.Context, owner string) *decodingS
 	}}
 }
 
-// newLogoutTokenSlot returns the slot for a token that any client may have sent. Even a short one takes milliseconds,
+// newLogoutTokenSlot returns the slot for a token that any client may have sent. Even a short one is expensive,
 // because a token without a key ID is checked against every key. Allocations take turns, and so do their subnets.
 func (ps *Providers) newLogoutTokenSlot(ctx context.Context, from netip.Addr) *decodingSlot {
 	path := []string{"", clientnet.Allocation(from).String(), clientnet.Subnet(from).String()}
