@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/entry"
@@ -40,6 +41,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
 	m.boundRetention()
+	previousMS := s.ClockMS
 	m.beginEntry(index, e)
 	m.compact(len(data))
 	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}
@@ -54,7 +56,8 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	out.Emptied = s.effects.emptied
 	out.SealQueries, out.SealReplies = s.seals.TakeMessages()
 	m.packRecords()
-	m.defragment(out.Work)
+	m.measureHeapGaps(out.Work)
+	out.Work += m.defragment(out.Work, time.Duration(s.ClockMS-previousMS)*time.Millisecond)
 	return out, nil
 }
 
@@ -270,7 +273,8 @@ type ApplyResult struct {
 	Ignored bool
 	Batches []BatchResult
 	// Work is that of applications' transactions, and of other commands whose cost depends on the state instead of their
-	// size. It omits removals, which cost no more than the logins before them.
+	// size. It omits removals, which cost no more than the logins before them. It includes defragmentation, which
+	// differs between replicas, because a restart would repeat it.
 	Work keyspace.Work
 	// Ended lists the expired sessions and those removed as side effects of commands, in removal order.
 	Ended []EndedSession

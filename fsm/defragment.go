@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
@@ -11,32 +12,40 @@ import (
 // when its heap has too many gaps, as Redis' activedefrag does. The same goes for the chunks of records. The replicated
 // state does not change.
 
+// DefragInterval is the longest interval between entries at which defragmentation keeps its share of the time while
+// IsDefragBehind.
+const DefragInterval = 100 * time.Millisecond
+
 const (
-	// A pass starts when the gaps exceed minHeapGapBytes plus this part of the budget. That is more than the garbage of
-	// one collection cycle can leave.
-	heapGapPart     = 12
-	minHeapGapBytes = 48 << 20
-	// entriesPerGapCheck spreads the cost of Options.HeapGapBytes.
-	entriesPerGapCheck = 16
+	// backlogTimePart of the replicated clock's time is for a pass while IsDefragBehind.
+	backlogTimePart = 4
 	// minDefragWork completes a pass even if little is written.
 	minDefragWork keyspace.Work = 250_000
 	// chunkDefragWork is the work of moving one chunk of records.
 	chunkDefragWork keyspace.Work = 1500
 )
 
-// defragment does as much work of a pass as the entry has done, so that writes cannot outrun it. It pauses while a
-// snapshot runs.
-func (m *Machine) defragment(entryWork keyspace.Work) {
+// defragment follows an entry that has advanced the replicated clock by elapsed. It does as much work of a pass as the
+// entry has done, or more while IsDefragBehind, and returns that work. It pauses while a snapshot runs.
+func (m *Machine) defragment(entryWork keyspace.Work, elapsed time.Duration) (work keyspace.Work) {
 	s := stateOf(m)
-	if s.SnapshotGen != 0 {
-		return
+	if s.SnapshotGen != 0 || (!s.isDefragRunning() && m.heapGaps.excessBytes == 0) {
+		return 0
 	}
-	if !s.isDefragRunning() && m.excessHeapGapBytes() > 0 {
+	if !s.isDefragRunning() {
 		m.applyLock.do(s.beginDefrag)
 	}
-	for left := max(entryWork, minDefragWork); left > 0 && s.isDefragRunning(); {
-		m.applyLock.do(func() { left -= s.defrag(min(left, workPerLock)) })
+	limit := max(entryWork, minDefragWork)
+	if m.IsDefragBehind() {
+		limit = max(limit, keyspace.WorkOf(min(elapsed, DefragInterval)/backlogTimePart))
 	}
+	for work < limit && s.isDefragRunning() {
+		m.applyLock.do(func() { work += s.defrag(min(limit-work, workPerLock)) })
+	}
+	if !s.isDefragRunning() {
+		s.applications.HalveFreedBytes()
+	}
+	return work
 }
 
 func (s *state) beginDefrag() {
@@ -59,13 +68,4 @@ func (s *state) defrag(limit keyspace.Work) keyspace.Work {
 		}
 	}
 	return work
-}
-
-// excessHeapGapBytes returns the gaps beyond those that start a pass. It returns 0 between measurements.
-func (m *Machine) excessHeapGapBytes() int64 {
-	s := stateOf(m)
-	if m.heapGapBytes == nil || s.index%entriesPerGapCheck != 0 {
-		return 0
-	}
-	return max(0, m.heapGapBytes()-minHeapGapBytes-s.budget.Bytes()/heapGapPart)
 }

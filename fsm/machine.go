@@ -34,6 +34,9 @@ type Options struct {
 	// HeapGapBytes returns the free memory between the objects of Go's heap. If there is much, Apply moves the plain keys.
 	// The state does not depend on it. It is called on the applying goroutine. nil = keys are never moved.
 	HeapGapBytes func() int64
+	// GCCycles returns the number of completed garbage collections. It is called with HeapGapBytes, and tells for how
+	// long freed memory can still turn into gaps. nil = always 0.
+	GCCycles func() uint64
 	// HeapBytes returns the size of all objects in Go's heap. It corrects the estimate of what a snapshot retains, which
 	// is too high for values that COPY has shared. The state does not depend on it. nil = the estimate counts.
 	HeapBytes func() int64
@@ -62,6 +65,9 @@ type Machine struct {
 	self             func() string
 	heapGapBytes     func() int64 // may be nil
 	heapBytes        func() int64 // may be nil
+	gcCycles         func() uint64
+	heapGaps         heapGaps
+	defragBacklog    atomic.Pointer[defragBacklog] // nil = none
 	observers        observers
 	summary          atomic.Pointer[Summary]
 	clockMS          atomic.Int64 // a copy of the state's, stored under the write lock
@@ -80,6 +86,7 @@ func New(o Options) *Machine {
 		self:             o.Self,
 		heapGapBytes:     o.HeapGapBytes,
 		heapBytes:        o.HeapBytes,
+		gcCycles:         o.GCCycles,
 		observers:        observers{removed: o.Removed, listeners: appdb.Listeners{}},
 	}
 	m.applyLock = applyLock{mu: &m.mu, now: o.Now}
@@ -88,6 +95,9 @@ func New(o Options) *Machine {
 	}
 	if m.self == nil {
 		m.self = func() string { return "" }
+	}
+	if m.gcCycles == nil {
+		m.gcCycles = func() uint64 { return 0 }
 	}
 	if o.Events {
 		m.observers.events = &eventRecorder{}

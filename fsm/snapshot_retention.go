@@ -18,8 +18,6 @@ const (
 	minRetentionBytes = 16 << 20
 	// A paced snapshot may retain this part of its limit before it has written a record, because it sorts them first.
 	headStartPart = 4
-	// heapGapWeight leaves memory for the copies that defragmentation makes before it frees anything.
-	heapGapWeight = 2
 )
 
 var (
@@ -158,12 +156,15 @@ func (m *Machine) boundRetention() {
 	accounted := s.applications.MemoryBytes().Total
 	freeBytes := s.budget.Bytes() - accounted + s.budget.SnapshotBytes()
 	for _, h := range s.holds {
-		retained, limit := s.retainedBytes()-h.retainedFrom, max(minRetentionBytes, freeBytes-h.fragmentedBytes)
+		retained := s.retainedBytes() - h.retainedFrom
+		limit := max(minRetentionBytes, freeBytes-h.fragmentedBytes-m.heapGaps.excessBytes)
 		if m.heapBytes != nil && retained > limit/headStartPart {
 			retained = min(retained, max(0, m.heapBytes()-h.overheadBytes-accounted))
 		}
-		if !h.paced { // its reader decides for how long defragmentation pauses
-			limit -= heapGapWeight * m.excessHeapGapBytes()
+		// The reader of an unpaced snapshot decides for how long defragmentation pauses. So the gaps count twice, which
+		// leaves memory for the copies that a pass makes before it frees anything.
+		if !h.paced {
+			limit -= m.heapGaps.excessBytes
 		}
 		h.enforce(retentionUse{accountedBytes: accounted, retainedBytes: retained, limitBytes: limit})
 	}

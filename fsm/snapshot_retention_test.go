@@ -217,6 +217,35 @@ func TestPacedSnapshot_DelaysApplyInsteadOfFailing(t *testing.T) {
 	})
 }
 
+// Gaps and old versions must not both count on the same unused budget.
+func TestPacedSnapshot_DelaysApplyWhenHeapGapsTakeTheFreeMemory(t *testing.T) {
+	t.Parallel()
+	for gapBytes, wantDelay := range map[int64]bool{0: false, 830 << 20: true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := sessionsOfUsers(heldBytes)
+			h := newFakeHeap(t, 1<<30)
+			h.fill(w, heldRecords)
+			s, file := h.m.PacedSnapshot(), &gatedWriter{gate: make(chan struct{})}
+			go func() {
+				defer s.Release()
+				_, _ = s.WriteTo(file) // TestPacedSnapshot_DelaysApplyInsteadOfFailing checks the result
+			}()
+			synctest.Wait()
+			h.measure(gapBytes)
+			isDelayed := true
+			go func() {
+				h.fill(w, heldRecords)
+				isDelayed = false
+			}()
+			synctest.Wait()
+			if isDelayed != wantDelay {
+				t.Errorf("with gaps of %d MiB: delayed: %v, want %v", gapBytes>>20, isDelayed, wantDelay)
+			}
+			close(file.gate)
+		})
+	}
+}
+
 func TestSnapshot_RetainsNothingOfKeysCreatedSince(t *testing.T) {
 	t.Parallel()
 	for _, removal := range []string{"flushdb", "del"} {

@@ -123,6 +123,8 @@ type Config struct {
 	// Clock and Random default to the system's; tests replace them.
 	Clock  Clock
 	Random io.Reader
+	// HeapGapBytes is fsm.Options.HeapGapBytes. It defaults to the runtime's measurement; tests replace it.
+	HeapGapBytes func() int64
 
 	// Logger defaults to slog.Default(). Registerer receives the node's metrics; nil = none.
 	Logger     *slog.Logger
@@ -214,6 +216,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Random == nil {
 		c.Random = rand.Reader
+	}
+	if c.HeapGapBytes == nil {
+		c.HeapGapBytes = heapGapBytes
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

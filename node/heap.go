@@ -1,15 +1,49 @@
 package node
 
-import "runtime/metrics"
+import (
+	"context"
+	"runtime/metrics"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+)
 
 // heapGapBytes implements fsm.Options.HeapGapBytes.
-func heapGapBytes() int64 { return readRuntimeMetric("/memory/classes/heap/unused:bytes") }
+func heapGapBytes() int64 { return int64(readRuntimeMetric("/memory/classes/heap/unused:bytes")) }
+
+// gcCycles implements fsm.Options.GCCycles.
+func gcCycles() uint64 { return readRuntimeMetric("/gc/cycles/total:gc-cycles") }
 
 // heapBytes implements fsm.Options.HeapBytes.
-func heapBytes() int64 { return readRuntimeMetric("/memory/classes/heap/objects:bytes") }
+func heapBytes() int64 { return int64(readRuntimeMetric("/memory/classes/heap/objects:bytes")) }
 
-func readRuntimeMetric(name string) int64 {
+func readRuntimeMetric(name string) uint64 {
 	sample := []metrics.Sample{{Name: name}}
 	metrics.Read(sample)
-	return int64(sample[0].Value.Uint64())
+	return sample[0].Value.Uint64()
+}
+
+// advanceDefragLoop appends no-ops while fsm.Machine.IsDefragBehind, until ctx is done. The application whose writes
+// are rejected meanwhile may be the only writer.
+func (n *Node) advanceDefragLoop(ctx context.Context) {
+	ticker := time.NewTicker(fsm.DefragInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		if n.fsm.IsDefragBehind() {
+			n.submitNoOp(ctx)
+		}
+	}
+}
+
+// submitNoOp ignores errors: the next tick retries.
+func (n *Node) submitNoOp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, n.config.RequestTimeout)
+	defer cancel()
+	_, _, _ = n.log.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}})
 }

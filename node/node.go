@@ -68,7 +68,8 @@ func New(c Config) (*Node, error) {
 	}
 	n := &Node{config: c, logger: c.Logger}
 	n.fsm = fsm.New(fsm.Options{
-		HashSeed: binary.NativeEndian.Uint64(seed[:]), Events: true, HeapGapBytes: heapGapBytes, HeapBytes: heapBytes,
+		HashSeed: binary.NativeEndian.Uint64(seed[:]), Events: true,
+		HeapGapBytes: c.HeapGapBytes, GCCycles: gcCycles, HeapBytes: heapBytes,
 		Awaited: func(term uint64, origin string, incarnation uint64) bool {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},
@@ -132,6 +133,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.sealing.Run(running) })
 	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
 	n.work.Go(func() { n.Services.RunRechecks(running) })
+	n.work.Go(func() { n.advanceDefragLoop(running) })
 	if n.config.MemoryBytes > 0 {
 		n.work.Go(func() { n.reportCapacityLoop(running) })
 	}

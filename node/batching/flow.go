@@ -3,9 +3,11 @@ package batching
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -152,6 +154,17 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 		return Flow{Group: groupLogins, Owner: owner, Subgroup: policy}
 	}
 	return Flow{Group: groupRequests, Owner: owner, Subgroup: policy}
+}
+
+// CheckFlow returns CodeOverloaded for the flow of fsm.Machine.FragmentingApplication. Its deletions have another flow.
+func CheckFlow(f Flow, m *fsm.Machine) error {
+	if name := m.FragmentingApplication(); name == "" || f != ApplicationFlow(name) {
+		return nil
+	}
+	return &session.Error{
+		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: fairqueue.ErrShed,
+		Message: "this node must first defragment the memory that the application has freed; the request was not executed",
+	}
 }
 
 // revokesByReuse reports whether a command is a logout or a touch that ends its session, because its key is superseded.

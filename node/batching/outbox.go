@@ -13,11 +13,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Config configures a CommandOutbox. All fields are required.
+// Config configures a CommandOutbox. Fields are required unless their comment gives a default.
 type Config struct {
 	Limits   Limits
 	Validate func(*fsmpb.Command) error // fsm.Machine.ValidateCommand
 	Classify func(*fsmpb.Command) Flow  // FlowOf
+	// Check returns the error for the commands of a flow that must not be sent now, such as that of CheckFlow. It is
+	// called with the outbox locked, by Admit and at each command's turn. nil = all flows may send.
+	Check func(Flow) error
 	// Deliver is called on its own goroutine for each batch. It must return once every command has completed or was
 	// withdrawn by its caller.
 	Deliver func(*Batch)
@@ -40,9 +43,12 @@ type CommandOutbox struct {
 
 // New returns a CommandOutbox.
 func New(c Config) *CommandOutbox {
-	o := &CommandOutbox{
-		config: c, scheduler: scheduler{limits: c.Limits, inFlight: map[string]groupFlight{}, held: map[string]bool{}},
+	if c.Check == nil {
+		c.Check = func(Flow) error { return nil }
 	}
+	o := &CommandOutbox{config: c, scheduler: scheduler{
+		limits: c.Limits, check: c.Check, inFlight: map[string]groupFlight{}, held: map[string]bool{},
+	}}
 	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
 	o.idle = sync.NewCond(&o.mu)
 	return o
@@ -82,7 +88,7 @@ func (o *CommandOutbox) Admit(ctx context.Context, f Flow) error {
 	if !o.scheduler.admits(ctx, f, Load{Commands: 1}) {
 		return errTooManyWrites()
 	}
-	return nil
+	return o.config.Check(f)
 }
 
 func (o *CommandOutbox) newPendingCommand(ctx context.Context, c *fsmpb.Command) (*pendingCommand, error) {

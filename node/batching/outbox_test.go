@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -34,6 +35,43 @@ func flowOfWrite(c *fsmpb.Command) batching.Flow {
 	group, owner, _ := strings.Cut(string(c.GetChunk().GetOwner()), "/")
 	name, policy, _ := strings.Cut(owner, "@")
 	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: name}, Subgroup: policy}
+}
+
+// The commands that were admitted before the check failed could still fill a node's memory.
+func TestOutbox_ChecksFlowAtEachTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		errBlocked := errors.New("blocked")
+		var isBlocked atomic.Bool
+		o := batching.New(batching.Config{
+			Limits: defaultLimits(), Validate: func(*fsmpb.Command) error { return nil }, Classify: flowOfWrite,
+			Deliver: newSlowLog().deliver,
+			Check: func(f batching.Flow) error {
+				if f.Group == "shop" && isBlocked.Load() {
+					return errBlocked
+				}
+				return nil
+			},
+		})
+		release := o.Hold("shop")
+		queued := make(chan error)
+		go func() {
+			_, _, err := o.Submit(t.Context(), write("shop", 10))
+			queued <- err
+		}()
+		synctest.Wait()
+		isBlocked.Store(true)
+		release()
+		if err := <-queued; !errors.Is(err, errBlocked) {
+			t.Errorf("a queued write: got %v, want %v", err, errBlocked)
+		}
+		if err := o.Admit(t.Context(), batching.Flow{Group: "shop"}); !errors.Is(err, errBlocked) {
+			t.Errorf("Admit: got %v, want %v", err, errBlocked)
+		}
+		if _, _, err := o.Submit(t.Context(), write("blog", 10)); err != nil {
+			t.Errorf("another flow: %v", err)
+		}
+	})
 }
 
 // A timed-out caller returns promptly.

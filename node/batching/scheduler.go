@@ -18,6 +18,7 @@ type queuedCommand = fairqueue.Item[string, *pendingCommand]
 // scheduler decides which commands are admitted, and which form the next batch. It is not safe for concurrent use.
 type scheduler struct {
 	limits Limits
+	check  func(Flow) error // Config.Check
 
 	queue  fairqueue.Queue[string, *pendingCommand]
 	queued Load // of the commands in queue
@@ -59,7 +60,7 @@ func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedComma
 		if victim.Value.flow == p.flow {
 			return nil
 		}
-		s.reject(victim)
+		s.reject(victim, errTooManyWrites())
 	}
 	s.queued = s.queued.Add(p.load())
 	return s.queue.Push(path, cost, p)
@@ -80,9 +81,9 @@ func (s *scheduler) hasWaitedForBacklog(p *pendingCommand) bool {
 	return time.Since(s.finished) < time.Since(p.arrival)/2
 }
 
-func (s *scheduler) reject(item *queuedCommand) {
+func (s *scheduler) reject(item *queuedCommand, err error) {
 	s.remove(item)
-	item.Value.complete(commandResult{err: errTooManyWrites()})
+	item.Value.complete(commandResult{err: err})
 }
 
 // startBatch takes the next batch from the queue and counts it as in flight. It returns nil if no command may leave.
@@ -108,7 +109,11 @@ func (s *scheduler) startBatch() *Batch {
 	for next := s.queue.NextInGroup(mayJoin); next != nil; next = s.queue.NextInGroup(mayJoin) {
 		p := next.Value
 		if p.isTooLate(b.started, 2*s.roundTrip) {
-			s.reject(next)
+			s.reject(next, errTooManyWrites())
+			continue
+		}
+		if err := s.check(p.flow); err != nil {
+			s.reject(next, err)
 			continue
 		}
 		load = load.Add(p.load())

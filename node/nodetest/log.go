@@ -69,6 +69,7 @@ func newLog(o Options, applied func(*fsm.ApplyResult), before *Log) *Log {
 		},
 		Validate: func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) },
 		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, l.machine) },
+		Check:    func(f batching.Flow) error { return batching.CheckFlow(f, l.machine) },
 		Deliver:  l.deliver,
 	})
 	if before == nil {

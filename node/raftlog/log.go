@@ -92,6 +92,7 @@ func New(c Config) *Log {
 		Limits:   c.Limits.Limits,
 		Validate: func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) }, // Open sets the machine
 		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, l.machine) },
+		Check:    func(f batching.Flow) error { return batching.CheckFlow(f, l.machine) },
 		Deliver:  (&batchForwarder{log: l, tracker: l.tracker}).deliver,
 	})
 	l.reads = newReadGate(l)

@@ -168,6 +168,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	l.outbox = batching.New(batching.Config{
 		Limits: c.Limits, Validate: m.ValidateCommand, Deliver: l.deliverBatch,
 		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, m) },
+		Check:    func(f batching.Flow) error { return batching.CheckFlow(f, m) },
 	})
 	l.flowControl = batching.NewFlowControl(c.RequestTimeout, l.outbox.Hold)
 	l.rounds = batching.NewQueryCoalescer(batching.CoalescerConfig[uint64]{

@@ -79,6 +79,8 @@ type Application struct {
 	sessions, userSessions, unreadableSessions int
 	sessionBytes                               int64 // see Session.size
 	heldSessionBytes                           int64 // see Session.heldBytes
+
+	freedBytes int64 // see MostFreedBytes
 }
 
 // Settings returns the current settings.

@@ -58,8 +58,9 @@ type txState struct {
 
 	operationState
 
-	encodedBytes int   // of tx; 0 = not computed yet
-	copiedBytes  int64 // the part of work that countOverwrittenElements has counted
+	encodedBytes  int   // of tx; 0 = not computed yet
+	copiedBytes   int64 // the part of work that countOverwrittenElements has counted
+	replacedBytes int64 // the part of maxStoredBytes that countFreedElements has counted
 }
 
 // operationState describes the running operation.

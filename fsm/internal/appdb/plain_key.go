@@ -27,6 +27,7 @@ func (e databaseExpiry) less(other databaseExpiry) bool {
 func (t *Table) putPlainKey(a *Application, db int, it *kvstore.Item) {
 	shared := t.sharedWithSnapshot(a, db)
 	old := a.databases[db].Put(it)
+	a.freedBytes += bytesFreedByPut(old, it)
 	if shared != nil {
 		t.retention.countWrite(shared, old, it)
 	}
@@ -41,6 +42,7 @@ func (t *Table) clearPlainKeys(a *Application, db int) {
 	if shared := t.sharedWithSnapshot(a, db); shared != nil {
 		t.retention.countFlush(shared, a.databases[db].Bytes)
 	}
+	a.freedBytes += a.databases[db].Bytes
 	a.databases[db] = kvstore.Table{}
 	t.databaseChanged(a, db)
 }

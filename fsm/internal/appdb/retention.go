@@ -102,15 +102,20 @@ func (o *overlay) countOverwrittenElements(k *txKey) {
 	if d == nil || d.keys[k.hash] == 0 {
 		return
 	}
-	if o.encodedBytes == 0 { // SizeVT visits all operations
-		o.encodedBytes = o.tx.SizeVT()
-	}
 	retained := d.keys[k.hash]
 	if !k.wasCleared {
 		copiedBytes := min(retained, int64(o.work)-o.copiedBytes) // copying a leaf costs more units than it has bytes
 		o.copiedBytes += copiedBytes
-		retained = min(retained, int64(o.encodedBytes+o.memoryBytes)+copiedBytes)
+		retained = min(retained, o.maxStoredBytes()+copiedBytes)
 	}
 	d.keys[k.hash] -= retained
 	o.t.retention.retain(d, retained)
+}
+
+// maxStoredBytes bounds the elements that the transaction has stored.
+func (o *overlay) maxStoredBytes() int64 {
+	if o.encodedBytes == 0 { // SizeVT visits all operations
+		o.encodedBytes = o.tx.SizeVT()
+	}
+	return int64(o.encodedBytes + o.memoryBytes)
 }

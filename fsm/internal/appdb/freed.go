@@ -1,0 +1,54 @@
+package appdb
+
+import (
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
+
+// Each application counts the memory that its plain keys have freed, which bounds the gaps that it has left in Go's
+// heap. The counts differ between replicas, and only the applying goroutine uses them.
+
+// MostFreedBytes returns the application with the highest count of freed bytes; "" if all counts are 0.
+func (t *Table) MostFreedBytes() (application string, bytes int64) {
+	for name, a := range t.applications {
+		if a.freedBytes > bytes {
+			application, bytes = name, a.freedBytes
+		}
+	}
+	return application, bytes
+}
+
+// HalveFreedBytes ages the counts of MostFreedBytes.
+func (t *Table) HalveFreedBytes() {
+	for _, a := range t.applications {
+		a.freedBytes /= 2
+	}
+}
+
+// bytesFreedByPut returns the memory that replacing old, which may be nil, with it frees. countFreedElements adds the
+// overwritten elements of a collection.
+func bytesFreedByPut(old, it *kvstore.Item) int64 {
+	switch {
+	case old == nil:
+		return 0
+	case it.Value == nil || it.Value.Type() != old.Value.Type():
+		return old.Size()
+	case it.Value.Type() == keyspace.TypeString && it.Size() != old.Size(): // otherwise the new value fills a gap
+		return old.Size()
+	}
+	return max(0, old.Size()-it.Size())
+}
+
+// countFreedElements counts the elements of a collection that the transaction may have replaced. Together, they are no
+// larger than its arguments and the memory that it has reserved.
+func (o *overlay) countFreedElements(k *txKey) {
+	if k.item == nil || k.Value == nil || k.Value.Type() == keyspace.TypeString {
+		return
+	}
+	freed := k.item.Size()
+	if !k.wasCleared {
+		freed = min(freed, o.maxStoredBytes()-o.replacedBytes)
+		o.replacedBytes += freed
+	}
+	o.app.freedBytes += freed
+}
