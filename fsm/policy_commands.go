@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
@@ -31,10 +33,15 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
-	if err := s.checkKeepsTimeout(old, p); err != nil {
+	if err := s.checkPolicyChange(old, p); err != nil {
 		return err
 	}
 	return s.storePolicy(old, p, r)
+}
+
+// checkPolicyChange checks the new settings of a policy against the state. old is nil for a new policy.
+func (s *state) checkPolicyChange(old *policy, p session.Policy) *session.Error {
+	return cmp.Or(s.checkKeepsTimeout(old, p), s.checkTickleReserveFits(p))
 }
 
 // checkKeepsTimeout rejects the removal of a policy's last timeout, unless the policy is for applications. old is nil

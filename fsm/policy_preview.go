@@ -27,7 +27,7 @@ func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bo
 			if now == nil {
 				return contract.ErrNoSuchPolicy()
 			}
-			if err := s.checkKeepsTimeout(now, p); err != nil {
+			if err := s.checkPolicyChange(now, p); err != nil {
 				return err
 			}
 			next := *now // change does not write to shared memory

@@ -270,6 +270,26 @@ func TestServiceQuota_CoversTickles(t *testing.T) {
 	}
 }
 
+func TestPutPolicy_NewInactivityTimeoutLeavesMemoryForLogins(t *testing.T) {
+	t.Parallel()
+	s := newServices(t)
+	policy := timers(serviceNames[greedyKey], 60_000, 0, 0)
+	policy.InactivityMs = ptr(int64(120_000))
+	for s.fits(s.loginBy(greedyKey)) {
+	}
+	first := s.last + 1
+	for s.fits(s.loginBy(modestKey)) {
+	}
+	s.wantCode(putPolicy(policy), session.CodeOutOfMemory)
+	s.must(putPolicy(timers(serviceNames[greedyKey], 30_000, 0, 0)))
+	s.must(s.passwordLogin(s.nextKey(), "ann"))
+
+	for key := first; key < s.last; key++ {
+		s.must(revokeKey(key))
+	}
+	s.must(putPolicy(policy))
+}
+
 func TestServiceQuota_BoundsIdleTimeoutsOfSessions(t *testing.T) {
 	t.Parallel()
 	s := newServices(t)

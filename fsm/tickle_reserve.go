@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/hydrastore/hydrastore/session"
+
 // Under a policy with an inactivity timeout, a tickle stores the last activity in its session's optional fields. A node
 // acknowledges tickles before they are written, so they cannot be rejected. Their memory therefore counts as used from
 // the login on.
@@ -21,4 +23,20 @@ func (s *state) tickleReserveBytes() (bytes int64) {
 		}
 	}
 	return bytes
+}
+
+// checkTickleReserveFits rejects a policy's first inactivity timeout if the reserve for its sessions would take the
+// memory that is left for logins.
+func (s *state) checkTickleReserveFits(p session.Policy) *session.Error {
+	index, old := s.policies.find(p.Name)
+	if old == nil || old.InactivityTimeout > 0 || p.InactivityTimeout == 0 {
+		return nil
+	}
+	bytes := s.sessions.tickleReserveBytes[index]
+	if free := s.freeUserMemoryAfter(int(bytes)); !free.isExhausted() && !free.isReservedFromPolicy(bytes) {
+		return nil
+	}
+	return &session.Error{Code: session.CodeOutOfMemory, Field: "inactivity_timeout_s",
+		Message: "this timeout needs memory for each of the policy's sessions, and too little would be left for logins; " +
+			"revoke sessions, " + s.memoryAdvice()}
 }
