@@ -44,7 +44,10 @@ func proxies() []proxy {
 	}
 	return []proxy{
 		{name: "nginx", program: of("nginx"), args: []string{"-p", ".", "-c", "nginx.conf", "-g", nginxSingleProcess}},
-		{name: "caddy", program: of("caddy"), args: []string{"run", "--config", "Caddyfile"}},
+		{
+			name: "caddy", program: of(testutil.ToolPath("caddy", "bin", "caddy")),
+			args: []string{"run", "--config", "Caddyfile"},
+		},
 		{name: "haproxy", program: of("haproxy"), args: []string{"-db", "-f", "haproxy.cfg"}},
 		{name: "traefik", program: packaged("bin/traefik"), args: []string{"--configFile=traefik.yaml"}},
 		{
