@@ -13,9 +13,9 @@ const (
 	minHeapGapBytes = 48 << 20
 	// entriesPerGapCheck spreads the cost of Options.HeapGapBytes over cheap entries.
 	entriesPerGapCheck = 16
-	// An application is the cause only if it has freed this part of the excess. The garbage collections that reveal its
-	// gaps can halve that count twice.
-	minFreedPart = 4
+	// An application is the cause only if it has freed this part of the excess. Its count can be far below its gaps:
+	// the garbage collections that reveal them halve it, and it omits the leaves that a write moves to another size class.
+	minFreedPart = 16
 )
 
 // heapGaps is the latest measurement of the heap. Only the applying goroutine uses it.

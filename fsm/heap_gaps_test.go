@@ -12,7 +12,7 @@ import (
 )
 
 // The passes of a node of smallNodeBytes start at gaps of about 49 MiB, and are behind from 74 MiB on. With
-// backlogGapBytes, an application is the cause if it has freed about 8 MiB.
+// backlogGapBytes, an application is the cause if it has freed about 2 MiB.
 const backlogGapBytes = 80 << 20
 
 // fakeHeap is a shop whose heap has the gaps and garbage collections that a test sets.
@@ -101,18 +101,20 @@ func TestFragmentingApplication_HasFreedMost(t *testing.T) {
 func TestFragmentingApplication_ForgetsMemoryThatLeftNoGaps(t *testing.T) {
 	t.Parallel()
 	for name, forget := range map[string]func(*fakeHeap){
-		"garbage collection": func(h *fakeHeap) {
-			h.gcCycles++
-			h.measure(0)
+		"garbage collections": func(h *fakeHeap) {
+			for range 3 {
+				h.gcCycles++
+				h.measure(0)
+			}
 		},
-		"complete pass": func(h *fakeHeap) { h.measure(60 << 20) },
+		"complete passes": func(h *fakeHeap) { h.measure(60 << 20) },
 	} {
 		h := newFakeHeap(t, smallNodeBytes)
 		h.repeat("set k $", "del k")
 		forget(h)
 		h.measure(backlogGapBytes)
 		if got := h.m.FragmentingApplication(); got != "" {
-			t.Errorf("after a %s: got %q, want none", name, got)
+			t.Errorf("after %s: got %q, want none", name, got)
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
-// Each application counts the memory that its plain keys have freed, which bounds the gaps that it has left in Go's
-// heap. The counts differ between replicas, and only the applying goroutine uses them.
+// Each application counts the memory that its plain keys have freed, as an estimate of the gaps that it has left in
+// Go's heap. The counts differ between replicas, and only the applying goroutine uses them.
 
 // MostFreedBytes returns the application with the highest count of freed bytes; "" if all counts are 0.
 func (t *Table) MostFreedBytes() (application string, bytes int64) {
