@@ -241,6 +241,16 @@ func (t *target) operator(nth int) (*client.Client, error) {
 	return client.New(client.Config{Socket: filepath.Join(t.servers[nth].command.Dir, "operator.sock")})
 }
 
+// setQuota sets the memory quota of Hydrastore's application "shop".
+func (t *target) setQuota(ctx context.Context, bytes int64) error {
+	operator, err := t.operator(0)
+	if err != nil {
+		return err
+	}
+	_, _, err = operator.UpdateApplication(ctx, "shop", session.ApplicationChange{MaxMemoryBytes: &bytes})
+	return err
+}
+
 // makeLeader transfers leadership to Hydrastore's nth node.
 func (t *target) makeLeader(ctx context.Context, nth int) error {
 	operator, err := t.operator(nth)

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/forwardauth"
@@ -52,6 +53,7 @@ func pressureCases() []pressureCase {
 		{name: "patterns", connections: 12, prepare: patterns},
 		{name: "nested-values", connections: 12, prepare: nestedValues},
 		{name: "large-values", connections: 12, prepare: largeValues},
+		{name: "fragmentation", connections: 3, noControl: true, prepare: fragmentation},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "blocked-pops", connections: 9000, prepare: blockedPops},
@@ -281,6 +283,49 @@ func largeValues(_ context.Context, p *target) (callerFactory, error) {
 	value := make([]byte, 4<<20)
 	_, _ = rand.Read(value) // never fails
 	return pipelines(p, encodeCommand("SET", "blob", string(value))), nil
+}
+
+// fragmentation fills one size class of Go's allocator after the other, and keeps one value of each span. A pass of
+// defragmentation must first visit millions of small elements.
+func fragmentation(ctx context.Context, p *target) (callerFactory, error) {
+	const (
+		fill = `for i = 1, 4e6 / ARGV[2] do
+			redis.call('SELECT', i % ARGV[3] == 0 and 2 or 1)
+			redis.call('SETRANGE', ARGV[1] .. ':' .. i, ARGV[2] - 1, 'x')
+		end`
+		flush            = "redis.call('SELECT', 1) redis.call('FLUSHDB')"
+		requestsPerClass = 64
+	)
+	classes := []struct{ bytes, perSpan int }{ // from sizeclasses.go of Go's runtime
+		{9472, 6}, {6784, 6}, {3072, 8}, {3456, 7}, {9728, 5}, {6528, 5}, {4864, 5}, {2304, 7}, {6144, 4}, {14336, 4},
+		{18432, 4}, {10240, 4}, {3200, 5}, {10880, 3}, {21760, 3}, {5376, 3},
+	}
+	var requests atomic.Int64
+	request := func(int) []byte {
+		n := int(requests.Add(1))
+		if n%requestsPerClass == 0 {
+			return encodeCommand("EVAL", flush, 0)
+		}
+		class := classes[n/requestsPerClass%len(classes)]
+		return encodeCommand("EVAL", fill, 0, n, class.bytes, class.perSpan)
+	}
+	if err := p.setQuota(ctx, 600<<20); err != nil { // nearly what a sole application has
+		return nil, err
+	}
+	if err := fillCollection(ctx, p, 1_000_000, "RPUSH", "list", func(int) []any { return []any{""} }); err != nil {
+		return nil, err
+	}
+	conn, err := p.dialRedis(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	copies := make([]command, 13)
+	for i := range copies {
+		copies[i].args = []any{"COPY", "list", fmt.Sprint("copy", i)}
+	}
+	err = conn.send(ctx, copies, 0)
+	return func(nth int) *caller { return redisCaller(p, nth, 1, request) }, err
 }
 
 // watchesWithManyKeys runs transactions that each watch 15 of a million tiny sets.
