@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/hydrastore/hydrastore/internal/keyspace"
+import (
+	"math"
+
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
 
 // An application can leave gaps in Go's heap faster than a pass of defragmentation closes them, because the pass must
 // visit all plain keys. So each node measures its gaps, and names the application whose writes it must reject once they
@@ -42,6 +46,22 @@ func (m *Machine) FragmentingApplication() string {
 	return ""
 }
 
+// CriticalHeapGapBytes measures the gaps in this node's heap. It returns them if their excess is more than half of that
+// which makes IsDefragBehind true, and otherwise 0. Gaps between other objects than plain keys must be closed then, or
+// they would get an application's writes rejected.
+func (m *Machine) CriticalHeapGapBytes() int64 {
+	if m.heapGapBytes == nil {
+		return 0
+	}
+	gapBytes := m.heapGapBytes()
+	return withReadLock(m, func(s *state) int64 {
+		if gapBytes-s.heapGapThresholdBytes() <= s.maxExcessGapBytes()/2 {
+			return 0
+		}
+		return gapBytes
+	})
+}
+
 // measureHeapGaps follows each entry.
 func (m *Machine) measureHeapGaps(entryWork keyspace.Work) {
 	s := stateOf(m)
@@ -59,13 +79,17 @@ func (m *Machine) measureHeapGaps(entryWork keyspace.Work) {
 
 func (s *state) heapGapThresholdBytes() int64 { return minHeapGapBytes + s.budget.Bytes()/heapGapPart }
 
-// findDefragBacklog returns nil if the excess fits into the unused budget. A full node still has a margin, so that an
-// ordinary pass rejects nothing.
-func (s *state) findDefragBacklog(excessBytes int64) *defragBacklog {
-	if excessBytes <= s.heapGapThresholdBytes()/2 || s.budget.Bytes() == 0 {
-		return nil
+// maxExcessGapBytes returns the unused budget. A full node still has a margin, so that an ordinary pass rejects nothing.
+func (s *state) maxExcessGapBytes() int64 {
+	if s.budget.Bytes() == 0 {
+		return math.MaxInt64
 	}
-	if unusedBytes := s.budget.Bytes() - s.applications.MemoryBytes().Total; excessBytes <= unusedBytes {
+	return max(s.budget.Bytes()-s.applications.MemoryBytes().Total, s.heapGapThresholdBytes()/2)
+}
+
+// findDefragBacklog returns nil if there is none.
+func (s *state) findDefragBacklog(excessBytes int64) *defragBacklog {
+	if excessBytes == 0 || excessBytes <= s.maxExcessGapBytes() { // the first saves a visit of all applications
 		return nil
 	}
 	application, freedBytes := s.applications.MostFreedBytes()

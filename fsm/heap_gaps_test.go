@@ -142,6 +142,17 @@ func TestIsDefragBehind_OnceGapsTakeUnusedBudget(t *testing.T) {
 	}
 }
 
+func TestCriticalHeapGapBytes_PrecedeBacklogWithoutAnyEntry(t *testing.T) {
+	t.Parallel()
+	h := newFakeHeap(t, 1<<30)
+	for gapBytes, want := range map[int64]int64{430 << 20: 0, 450 << 20: 450 << 20} {
+		h.gapBytes = gapBytes
+		if got := h.m.CriticalHeapGapBytes(); got != want {
+			t.Errorf("gaps of %d MiB: got %d, want %d", gapBytes>>20, got, want)
+		}
+	}
+}
+
 // Sixteen large entries could fill the memory between two of the regular measurements.
 func TestIsDefragBehind_IsMeasuredAfterEachLargeEntry(t *testing.T) {
 	t.Parallel()

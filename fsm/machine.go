@@ -32,7 +32,7 @@ type Options struct {
 	// Events makes Apply return events. The state does not depend on it, so it may differ between nodes and runs.
 	Events bool
 	// HeapGapBytes returns the free memory between the objects of Go's heap. If there is much, Apply moves the plain keys.
-	// The state does not depend on it. It is called on the applying goroutine. nil = keys are never moved.
+	// The state does not depend on it. It must be safe for concurrent use. nil = keys are never moved.
 	HeapGapBytes func() int64
 	// GCCycles returns the number of completed garbage collections. It is called with HeapGapBytes, and tells for how
 	// long freed memory can still turn into gaps. nil = always 0.

@@ -24,6 +24,9 @@ func readRuntimeMetric(name string) uint64 {
 	return sample[0].Value.Uint64()
 }
 
+// CriticalHeapGapBytes is fsm.Machine.CriticalHeapGapBytes.
+func (n *Node) CriticalHeapGapBytes() int64 { return n.fsm.CriticalHeapGapBytes() }
+
 // advanceDefragLoop appends no-ops while fsm.Machine.IsDefragBehind, until ctx is done. The application whose writes
 // are rejected meanwhile may be the only writer.
 func (n *Node) advanceDefragLoop(ctx context.Context) {

@@ -54,6 +54,11 @@ type Config struct {
 	// SlowCommand is the duration from which a command enters its application's SLOWLOG. Default 10 ms, as in Redis.
 	SlowCommand time.Duration
 
+	// HeapGapBytes returns the free memory between the objects of Go's heap if that endangers the node's memory limit,
+	// and otherwise 0. An application whose connections can retain that much then loses the largest ones. Default nil =
+	// never.
+	HeapGapBytes func() int64
+
 	// Logger receives warnings and errors. Default slog.Default().
 	Logger *slog.Logger
 	// Registerer receives this package's metrics. Default: a private registry.

@@ -30,8 +30,10 @@ type conn struct {
 	transport transport
 	dismissed atomic.Bool  // set by dismiss
 	lastUse   atomic.Int64 // when input last arrived, as a time.Duration since the server's start
-	in        resp.Reader
-	out       resp.Writer
+	// retainedBytes bounds the spans of the heap that its arguments keep in use. Any goroutine may read it.
+	retainedBytes atomic.Int64
+	in            resp.Reader
+	out           resp.Writer
 
 	ctx                context.Context // see requestContext
 	cancel             context.CancelFunc
@@ -183,6 +185,7 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		return n, nil
 	}
 	c.flush()
+	c.noteRetainedBytes()
 	if !c.hasUnparsedInput() {
 		c.pipeline.endPart()
 	}

@@ -110,6 +110,11 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 	backlog := s.connections.NewBacklog(limits, s.startConn)
 	defer backlog.Close()
+	if s.config.HeapGapBytes != nil {
+		serving, stop := context.WithCancel(s.ctx)
+		defer stop()
+		go s.limitHeapGapsLoop(serving)
+	}
 	for !s.draining.Load() {
 		raw, err := l.Accept()
 		switch {

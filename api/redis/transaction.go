@@ -22,6 +22,7 @@ func transactionCommands() []commandSpec {
 // multiState is an open MULTI block.
 type multiState struct {
 	queued []request
+	words  int // of those
 	held   int
 	failed bool // a command was rejected
 	shed   bool // one of them only because of load
@@ -60,6 +61,7 @@ func (c *conn) queueInMulti(r request) {
 		return
 	default:
 		c.multi.queued = append(c.multi.queued, r)
+		c.multi.words += len(r.words)
 		c.multi.held += r.held
 	}
 	c.enqueueReadyReply(request{}, keyspace.Status("QUEUED"), nil)

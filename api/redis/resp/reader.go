@@ -50,6 +50,7 @@ type Reader struct {
 	MaxBytes      int                  // of a command after AUTH
 	Authenticated bool
 	InCommand     bool // only a part of a command has been read
+	PartialWords  int  // of that part
 }
 
 // Next blocks until a command has arrived. Its error is a ProtocolError or comes from the source.
@@ -65,7 +66,7 @@ func (r *Reader) Next() (f Frame, err error) {
 		} else {
 			err = r.readInline(&f)
 		}
-		r.InCommand = false
+		r.InCommand, r.PartialWords = false, 0
 	}
 	return f, err
 }
@@ -99,6 +100,7 @@ func (r *Reader) readBulk(f *Frame) error {
 		var word string
 		word, err = r.readString(size)
 		f.Words = append(f.Words, word)
+		r.PartialWords++
 	default:
 		f.Skipped += size
 		_, err = r.In.Discard(size)

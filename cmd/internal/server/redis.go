@@ -38,6 +38,7 @@ func (s *Server) createRedisServers(o Options, registry *prometheus.Registry) (e
 	c.RequestTimeout = o.Config.RequestTimeout * 4 / 5 // 4 s by default: client libraries time out after 5 s
 	c.Logger = o.Logger.With("node", s.node.NodeID())
 	c.Registerer = registry
+	c.HeapGapBytes = s.node.CriticalHeapGapBytes
 	s.memory.applyRedisLimits(&c)
 	if s.redis, err = redis.New(c, s.node); err != nil || o.Config.Protocols.SentinelListen == "" {
 		return err

@@ -1,0 +1,103 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+)
+
+// The budget counts the bytes of the arguments that a connection keeps. But Go frees a span of its heap only with its
+// last object, so a client that sends garbage between such arguments can retain a span with each. Defragmentation
+// cannot move them. The server closes such connections instead, as Redis does at maxmemory-clients
+// (docs/adr/0199-defragmentation-backlog.md).
+
+const (
+	// An object retains at most pageBytes plus spanObjects times its size, and at most maxSpanBytes. The figures follow
+	// from sizeclasses.go of Go's runtime.
+	pageBytes    = 8 << 10
+	spanObjects  = 8
+	maxSpanBytes = 80 << 10
+
+	heapGapInterval = 250 * time.Millisecond
+)
+
+// noteRetainedBytes updates conn.retainedBytes before the connection waits for input.
+func (c *conn) noteRetainedBytes() {
+	objects := c.in.PartialWords + len(c.watches.keys)
+	if c.multi != nil {
+		objects += c.multi.words
+	}
+	if c.subscriber != nil {
+		objects += c.subscriber.subscriptionCount()
+	}
+	var bytes int64
+	if n := int64(objects); n > 0 {
+		bytes = min(n*maxSpanBytes, n*pageBytes+spanObjects*int64(c.account.usedBytes()))
+	}
+	c.retainedBytes.Store(bytes)
+}
+
+// limitHeapGapsLoop polls Config.HeapGapBytes until ctx is done.
+func (s *Server) limitHeapGapsLoop(ctx context.Context) {
+	ticker := time.NewTicker(heapGapInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			s.limitHeapGaps()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Server) limitHeapGaps() {
+	gapBytes := s.config.HeapGapBytes()
+	if gapBytes == 0 {
+		return
+	}
+	s.mu.Lock()
+	applications := slices.Collect(maps.Values(s.applications))
+	s.mu.Unlock()
+	for _, app := range applications {
+		victims := app.connectionsRetaining(gapBytes)
+		if len(victims) == 0 {
+			continue
+		}
+		s.metrics.quotaExceeded.WithLabelValues(app.name, quotaBuffers).Add(float64(len(victims)))
+		s.quotaLog.Log(s.config.Logger, slog.LevelWarn, app.name,
+			"the memory is too fragmented; closing connections with many queued arguments, watches or subscriptions",
+			slog.String("application", app.name), slog.Int("connections", len(victims)))
+		for _, c := range victims {
+			c.dismiss()
+		}
+	}
+}
+
+// connectionsRetaining returns the fewest connections without which the application cannot retain gapBytes.
+func (a *sharedApplicationState) connectionsRetaining(gapBytes int64) (conns []*conn) {
+	type holder struct {
+		conn  *conn
+		bytes int64
+	}
+	var holders []holder
+	var total int64
+	for _, c := range a.connections() {
+		if bytes := c.retainedBytes.Load(); bytes > 0 && !c.dismissed.Load() {
+			holders = append(holders, holder{c, bytes})
+			total += bytes
+		}
+	}
+	slices.SortFunc(holders, func(x, y holder) int { return cmp.Compare(y.bytes, x.bytes) })
+	for _, h := range holders {
+		if total < gapBytes {
+			break
+		}
+		conns = append(conns, h.conn)
+		total -= h.bytes
+	}
+	return conns
+}

@@ -1,0 +1,60 @@
+package redis_test
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+func TestHeapGaps_CloseConnectionsThatCanRetainThem(t *testing.T) {
+	t.Parallel()
+	const gapBytes = 4 << 20 // about 500 spans
+	var names []string
+	for i := range 600 {
+		names = append(names, fmt.Sprint("name", i))
+	}
+	with := func(command string) []string { return append([]string{command}, names...) }
+	for name, hold := range map[string]func(*wire){
+		"queued commands": func(w *wire) { w.play("+QUEUED", "MULTI", strings.Join(with("DEL"), " ")) },
+		"watches":         func(w *wire) { w.play("+OK", strings.Join(with("WATCH"), " ")) },
+		"subscriptions": func(w *wire) {
+			w.send(encode(with("SUBSCRIBE")...))
+			for range names {
+				w.expect("…subscribe…")
+			}
+		},
+		"unfinished command": func(w *wire) { w.send(strings.TrimSuffix(encode(with("DEL")...), "\r\n")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var gaps, polls atomic.Int64
+			h := start(t, func(c *redis.Config) {
+				c.ReadTimeout = time.Hour
+				c.HeapGapBytes = func() int64 {
+					defer polls.Add(1)
+					return gaps.Load()
+				}
+			})
+			large, small, other := h.open(), h.open(), h.otherApplication().open()
+			small.play("+QUEUED", "MULTI", "SET k v")
+			other.play("+QUEUED", "MULTI", "SET k v")
+			hold(large)
+
+			gaps.Store(100 * gapBytes) // these have another cause
+			want := polls.Load() + 3
+			testutil.Eventually(t, "a complete poll", func() bool { return polls.Load() >= want })
+			h.wantExceeded("shop", "buffers", 0)
+
+			gaps.Store(gapBytes)
+			large.expect(closed)
+			small.play("[+OK]", "EXEC")
+			other.play("[+OK]", "EXEC")
+			h.wantExceeded("shop", "buffers", 1)
+		})
+	}
+}
