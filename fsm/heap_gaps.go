@@ -79,7 +79,7 @@ func (m *Machine) measureHeapGaps(entryWork keyspace.Work) {
 
 func (s *state) heapGapThresholdBytes() int64 { return minHeapGapBytes + s.budget.Bytes()/heapGapPart }
 
-// maxExcessGapBytes returns the unused budget. A full node still has a margin, so that an ordinary pass rejects nothing.
+// maxExcessGapBytes returns the unused budget. A full node has a margin, so that an ordinary pass rejects nothing.
 func (s *state) maxExcessGapBytes() int64 {
 	if s.budget.Bytes() == 0 {
 		return math.MaxInt64
