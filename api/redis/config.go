@@ -55,8 +55,8 @@ type Config struct {
 	SlowCommand time.Duration
 
 	// HeapGapBytes returns the free memory between the objects of Go's heap if that endangers the node's memory limit,
-	// and otherwise 0. An application whose connections can retain that much then loses the largest ones. Default nil =
-	// never.
+	// and otherwise 0. An application whose connections can retain half of that then loses the largest ones.
+	// Default nil = never.
 	HeapGapBytes func() int64
 
 	// Logger receives warnings and errors. Default slog.Default().

@@ -63,7 +63,7 @@ func (s *Server) limitHeapGaps() {
 	applications := slices.Collect(maps.Values(s.applications))
 	s.mu.Unlock()
 	for _, app := range applications {
-		victims := app.connectionsRetaining(gapBytes)
+		victims := app.connectionsRetaining(gapBytes / 2) // some gaps always have other causes
 		if len(victims) == 0 {
 			continue
 		}

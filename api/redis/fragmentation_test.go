@@ -13,7 +13,7 @@ import (
 
 func TestHeapGaps_CloseConnectionsThatCanRetainThem(t *testing.T) {
 	t.Parallel()
-	const gapBytes = 4 << 20 // about 500 spans
+	const gapBytes = 8 << 20 // about 1,000 spans
 	var names []string
 	for i := range 600 {
 		names = append(names, fmt.Sprint("name", i))
