@@ -5,50 +5,82 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
 )
 
+// execCommand returns the error of a transaction with one command, or its error reply.
+func execCommand(t *testing.T, k contract.Keyspace, name string, args ...string) error {
+	result := k.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0]
+	if result.Err == nil && result.Replies[0].Kind == keyspace.KindError {
+		return errors.New(result.Replies[0].Str)
+	}
+	return result.Err
+}
+
+// freeUntilRejected writes and deletes a large value. It reports whether one of its writes was rejected.
+func freeUntilRejected(t *testing.T, k contract.Keyspace) bool {
+	for range 20 {
+		err := execCommand(t, k, "setrange", "large", "1000000", "x")
+		if session.CodeOf(err) == session.CodeOverloaded {
+			return true
+		}
+		if err := errors.Join(err, execCommand(t, k, "del", "large")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return false
+}
+
 func TestDefragBacklog_RejectsOnlyWritesOfItsCause(t *testing.T) {
 	t.Parallel()
+	for name, store := range map[string]storelog.Store{"raft": nil, "external store": memory.New(time.Now)} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkDefragBacklog(t, store)
+		})
+	}
+}
+
+func checkDefragBacklog(t *testing.T, store storelog.Store) {
 	var gapBytes atomic.Int64
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
-		config.MemoryBytes, config.HeapGapBytes = 256<<20, gapBytes.Load
+		config.MemoryBytes = 256 << 20
+		config.HeapGapBytes = gapBytes.Load
+		config.Store = store
 	})
 	shop, blog := c.namedApplication(t, "shop")(0), c.namedApplication(t, "blog")(0)
-	run := func(k contract.Keyspace, name string, args ...string) error {
-		r := k.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0]
-		if r.Err == nil && r.Replies[0].Kind == keyspace.KindError {
-			return errors.New(r.Replies[0].Str)
-		}
-		return r.Err
-	}
 	for range 10 { // a pass over these takes several entries
-		if err := run(shop, "rpush", make([]string, 20_000)...); err != nil {
+		if err := execCommand(t, shop, "rpush", make([]string, 20_000)...); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	gapBytes.Store(80 << 20)
-	testutil.Eventually(t, "a rejected write", func() error {
-		for range 20 {
-			err := run(shop, "setrange", "k", "1000000", "x")
-			if session.CodeOf(err) == session.CodeOverloaded {
-				return nil
-			}
-			if err := errors.Join(err, run(shop, "del", "k")); err != nil {
-				t.Fatal(err)
-			}
+	testutil.Eventually(t, "other commands between two rejected writes", func() error {
+		if !freeUntilRejected(t, shop) {
+			return errors.New("all writes succeeded")
 		}
-		return errors.New("all writes succeeded")
+		err := errors.Join(
+			execCommand(t, shop, "del", "small"),
+			execCommand(t, shop, "get", "small"),
+			execCommand(t, blog, "set", "small", "1"),
+		)
+		if err != nil {
+			t.Fatalf("a deletion, a read and another application's write: %v", err)
+		}
+		if session.CodeOf(execCommand(t, shop, "set", "small", "1")) != session.CodeOverloaded {
+			return errors.New("a pass has ended the rejections meanwhile")
+		}
+		return nil
 	})
-	if err := errors.Join(run(shop, "del", ""), run(shop, "get", "k"), run(blog, "set", "k", "1")); err != nil {
-		t.Errorf("a deletion, a read and another application's write: %v", err)
-	}
 
 	want := c.nodes[0].StateIndex() + 10
 	testutil.Eventually(t, "entries without any client", func() error {
@@ -58,5 +90,5 @@ func TestDefragBacklog_RejectsOnlyWritesOfItsCause(t *testing.T) {
 		return nil
 	})
 	gapBytes.Store(0)
-	testutil.Eventually(t, "a write", func() error { return run(shop, "set", "k", "1") })
+	testutil.Eventually(t, "a write", func() error { return execCommand(t, shop, "set", "small", "1") })
 }
