@@ -40,8 +40,8 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	if err := s.staging.Assemble(e); err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	m.boundRetention()
-	previousMS := s.ClockMS
+	elapsed := time.Duration(max(0, e.ClockMs-s.ClockMS)) * time.Millisecond
+	m.boundRetention(elapsed)
 	m.beginEntry(index, e)
 	m.compact(len(data))
 	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}
@@ -55,9 +55,10 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	out.Work = s.effects.work
 	out.Emptied = s.effects.emptied
 	out.SealQueries, out.SealReplies = s.seals.TakeMessages()
+	m.beginPauses(s.effects.paused)
 	m.packRecords()
 	m.measureHeapGaps(out.Work)
-	out.Work += m.defragment(out.Work, time.Duration(s.ClockMS-previousMS)*time.Millisecond)
+	out.Work += m.defragment(out.Work, elapsed)
 	return out, nil
 }
 
@@ -237,6 +238,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.putApplication(k.PutApplication, r)
 	case *fsmpb.Command_DeleteApplication:
 		return s.deleteApplication(k.DeleteApplication, r)
+	case *fsmpb.Command_PauseApplication:
+		return s.pauseApplication(k.PauseApplication)
 	case *fsmpb.Command_DeclareKeys:
 		return s.declareKeys(k.DeclareKeys)
 	case *fsmpb.Command_Transact:

@@ -38,6 +38,7 @@ func commandOf(m proto.Message) *fsmpb.Command {
 // kindsWithoutValidation are the commands that accept any value in their fields.
 var kindsWithoutValidation = []protoreflect.Name{
 	"NoOp", "SetFormatLevel", "Classify", "ReplySealKeys", "CloseCluster", "OpenCluster", "FinishImport",
+	"PauseApplication",
 }
 
 // A malformedCommand is the message of a command, and the field that its rejection must name.

@@ -84,6 +84,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"bind_device":        {fsm.EventDeviceBound},
 	"rotate_by_device":   nil, // it happens every few minutes
 	"chunk":              nil, // the last one reports the events of its command
+	"pause_application":  nil, // changes no state
 	"report_memory":      nil, // node configuration
 	"hold_lease":         nil, // internal coordination
 	"refund_attempt":     nil, // its login failed for a reason other than the password

@@ -467,6 +467,7 @@ func goldenSteps() []goldenStep {
 			User: "declared", Role: fsmpb.Role_ROLE_SERVICE, KeyHashes: [][]byte{bytesOf(keyOf(122))},
 			RevokedIds: [][]byte{bytesOf(idOf(123))}, Caller: system(),
 		}}}},
+		{"pause_application", pauseApplication("shop")},
 	}
 }
 

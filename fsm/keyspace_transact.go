@@ -11,11 +11,12 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
-	keysBefore := a.StoredKeys()
+	keysBefore, bytesBefore := a.StoredKeys(), s.occupiedBytes(a)
 	result, work := s.applications.Transact(a, c, appdb.TransactOptions{Awaited: s.awaited, Lock: s.lock})
 	r.Payload = &fsmpb.Result_Transact{Transact: result}
 	s.effects.work += work
 	s.effects.addedKeys += max(0, a.StoredKeys()-keysBefore)
+	s.countTakenBytes(a, bytesBefore)
 	return nil
 }
 

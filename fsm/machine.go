@@ -40,8 +40,9 @@ type Options struct {
 	// HeapBytes returns the size of all objects in Go's heap. It corrects the estimate of what a snapshot retains, which
 	// is too high for values that COPY has shared. The state does not depend on it. nil = the estimate counts.
 	HeapBytes func() int64
-	// Now measures how long Apply waits for readers, so that it can keep the state's lock equally long. The state does
-	// not depend on it. It is called on the applying goroutine. nil = Apply releases the lock after each slice.
+	// Now measures how long Apply waits for readers, so that it can keep the state's lock equally long. It also measures
+	// the waits for a snapshot, and pauses. The state does not depend on it. It must be safe for concurrent use. nil =
+	// time stands still, and Apply releases the lock after each slice.
 	Now func() time.Time
 }
 
@@ -67,7 +68,10 @@ type Machine struct {
 	heapBytes        func() int64 // may be nil
 	gcCycles         func() uint64
 	heapGaps         heapGaps
-	defragBacklog    atomic.Pointer[defragBacklog] // nil = none
+	defragBacklog    atomic.Pointer[defragBacklog]   // nil = none
+	overrun          atomic.Pointer[snapshotOverrun] // nil = none
+	pauses           pauses
+	now              func() time.Time
 	observers        observers
 	summary          atomic.Pointer[Summary]
 	clockMS          atomic.Int64 // a copy of the state's, stored under the write lock
@@ -87,6 +91,8 @@ func New(o Options) *Machine {
 		heapGapBytes:     o.HeapGapBytes,
 		heapBytes:        o.HeapBytes,
 		gcCycles:         o.GCCycles,
+		now:              o.Now,
+		pauses:           pauses{until: map[string]time.Time{}},
 		observers:        observers{removed: o.Removed, listeners: appdb.Listeners{}},
 	}
 	m.applyLock = applyLock{mu: &m.mu, now: o.Now}
@@ -98,6 +104,9 @@ func New(o Options) *Machine {
 	}
 	if m.gcCycles == nil {
 		m.gcCycles = func() uint64 { return 0 }
+	}
+	if m.now == nil {
+		m.now = func() time.Time { return time.Time{} }
 	}
 	if o.Events {
 		m.observers.events = &eventRecorder{}

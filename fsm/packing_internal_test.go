@@ -53,7 +53,10 @@ func TestState_HoldsNoPointerToRecords(t *testing.T) {
 
 func TestState_HoldsNoUnboundedGoMap(t *testing.T) {
 	t.Parallel()
-	small := []string{"ownerNodeTable.indexes", "userTable.applications", "observers.listeners"}
+	small := []string{
+		"ownerNodeTable.indexes", "userTable.applications", "observers.listeners", "snapshotHold.takenBytes",
+		"pauses.until",
+	}
 	visitFields(reflect.TypeFor[state](), map[reflect.Type]bool{}, func(field string, held reflect.Type) {
 		if held.Kind() == reflect.Map && !slices.Contains(small, field) {
 			t.Errorf("%s never shrinks; use a mem.Map", field)

@@ -67,10 +67,13 @@ type snapshotContent struct {
 func (m *Machine) Snapshot() Snapshot { return newSnapshot(m) }
 
 // PacedSnapshot is Snapshot for the compaction of the log, which must succeed under any load. While its WriteTo runs,
-// Apply waits for that to make progress instead of canceling it. The writer must therefore not wait for Apply.
+// Apply waits for that to make progress instead of canceling it. The writer must therefore not wait for Apply. Only an
+// application that would make it wait long gets it canceled, with CodeOverloaded; see OverrunningApplication. The
+// caller must then retry, and should wait a second for that application's writes in flight.
 func (m *Machine) PacedSnapshot() Snapshot {
 	snap := newSnapshot(m)
 	snap.paced = true
+	m.beginRetry(snap.ended)
 	return snap
 }
 

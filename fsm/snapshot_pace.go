@@ -39,8 +39,19 @@ func (p *snapshotPace) observe(use retentionUse, writtenBytes int64) {
 		return
 	}
 	part := float64(taken) / float64(taken+use.leftBytes())
-	unwritten := max(p.stateBytes-writtenBytes, p.stateBytes/minUnwrittenPart)
-	p.dueBytes = max(p.dueBytes, writtenBytes) + int64(part*float64(unwritten))
+	p.dueBytes = max(p.dueBytes, writtenBytes) + int64(part*float64(p.unwrittenBytes(writtenBytes)))
+}
+
+func (p *snapshotPace) unwrittenBytes(writtenBytes int64) int64 {
+	return max(p.stateBytes-writtenBytes, p.stateBytes/minUnwrittenPart)
+}
+
+// awaitedBytes estimates the progress after which mustWait becomes false.
+func (p *snapshotPace) awaitedBytes(use retentionUse, writtenBytes int64) int64 {
+	if use.leftBytes() < 0 {
+		return p.unwrittenBytes(writtenBytes)
+	}
+	return max(0, p.dueBytes-writtenBytes)
 }
 
 func (p *snapshotPace) mustWait(use retentionUse, writtenBytes int64) bool {

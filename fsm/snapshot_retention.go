@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -38,11 +39,14 @@ type snapshotHold struct {
 	stateBytes int64 // accounted when the snapshot began; immutable
 
 	// Only the applying goroutine uses these.
+	machine         *Machine
 	paced           bool
 	fragmentedBytes int64 // of the arena and the pools when the snapshot began
 	retainedFrom    int64 // state.retainedBytes when the snapshot began
 	overheadBytes   int64 // of the heap beyond stateBytes then
 	pace            snapshotPace
+	delay           time.Duration    // by which the waits for this snapshot have made the next entry late
+	takenBytes      map[string]int64 // by application; see state.occupiedBytes
 
 	written  atomic.Int64  // an estimate of the part of stateBytes that is written
 	progress chan struct{} // capacity 1: a block is written, or a reader has left
@@ -58,9 +62,10 @@ func newHold(m *Machine, content *snapshotContent) *snapshotHold {
 	generation := s.snapshots.Begin()
 	tracker := s.snapshots
 	h := &snapshotHold{
+		machine:         m,
 		free:            func() { tracker.End(generation) },
 		fragmentedBytes: s.arena.FragmentedBytes() + s.spareRecordBytes(), retainedFrom: s.retainedBytes(),
-		progress: make(chan struct{}, 1), content: content,
+		takenBytes: map[string]int64{}, progress: make(chan struct{}, 1), content: content,
 	}
 	h.stateBytes = s.applications.MemoryBytes().Total
 	h.pace = newSnapshotPace(h.stateBytes)
@@ -130,24 +135,41 @@ func (h *snapshotHold) wakeApply() {
 	}
 }
 
-// enforce keeps what the snapshot retains within its limit. It waits for a paced snapshot, and cancels any other.
+func (h *snapshotHold) mustWait(use retentionUse) bool {
+	return h.paced && h.isBeingRead() && h.pace.mustWait(use, h.written.Load())
+}
+
+// enforce keeps what the snapshot retains within its limit. It waits for a paced one, and cancels any other.
 func (h *snapshotHold) enforce(use retentionUse) {
 	h.pace.observe(use, h.written.Load())
-	for h.paced && h.isBeingRead() && h.pace.mustWait(use, h.written.Load()) {
-		select {
-		case <-h.progress:
-		case <-h.ended.Done():
-			return
-		}
+	if h.mustWait(use) {
+		h.awaitPace(use)
 	}
 	if use.leftBytes() < 0 {
 		h.end(errSnapshotTooSlow)
 	}
 }
 
+// awaitPace returns when a paced snapshot has caught up or ended. It may cancel it as an overrun.
+func (h *snapshotHold) awaitPace(use retentionUse) {
+	began := h.machine.now()
+	nominalWait := nominalSnapshotTime(h.pace.awaitedBytes(use, h.written.Load()))
+	overrun := h.overrunTimer(nominalWait)
+	for !h.hasEnded() && h.mustWait(use) {
+		select {
+		case <-h.progress:
+		case <-h.ended.Done():
+		case <-overrun:
+			h.cancelAsOverrun()
+		}
+	}
+	h.delay += min(h.machine.now().Sub(began), nominalWait)
+}
+
 // boundRetention enforces the limit of each running snapshot: the memory that the budget has left, plus its headroom.
-// Before a node has reported its memory, there is none.
-func (m *Machine) boundRetention() {
+// Before a node has reported its memory, there is none. It precedes an entry that advances the replicated clock by
+// elapsed.
+func (m *Machine) boundRetention(elapsed time.Duration) {
 	s := stateOf(m)
 	s.holds = slices.DeleteFunc(s.holds, (*snapshotHold).hasEnded)
 	if len(s.holds) == 0 || s.budget.Bytes() == 0 {
@@ -166,6 +188,7 @@ func (m *Machine) boundRetention() {
 		if !h.paced {
 			limit -= m.heapGaps.excessBytes
 		}
+		h.delay = max(0, h.delay-elapsed)
 		h.enforce(retentionUse{accountedBytes: accounted, retainedBytes: retained, limitBytes: limit})
 	}
 }

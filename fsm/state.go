@@ -59,7 +59,8 @@ type entryEffects struct {
 	ended     []EndedSession
 	emptied   bool
 	work      keyspace.Work
-	addedKeys int // by applications
+	addedKeys int      // by applications
+	paused    []string // applications; see PauseApplication
 }
 
 // newState returns the initial state, which holds only the policy "default".

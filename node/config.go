@@ -125,6 +125,8 @@ type Config struct {
 	Random io.Reader
 	// HeapGapBytes is fsm.Options.HeapGapBytes. It defaults to the runtime's measurement; tests replace it.
 	HeapGapBytes func() int64
+	// HeapBytes is fsm.Options.HeapBytes, with the same default.
+	HeapBytes func() int64
 
 	// Logger defaults to slog.Default(). Registerer receives the node's metrics; nil = none.
 	Logger     *slog.Logger
@@ -216,6 +218,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Random == nil {
 		c.Random = rand.Reader
+	}
+	if c.HeapBytes == nil {
+		c.HeapBytes = heapBytes
 	}
 	if c.HeapGapBytes == nil {
 		c.HeapGapBytes = heapGapBytes

@@ -27,9 +27,8 @@ func readRuntimeMetric(name string) uint64 {
 // CriticalHeapGapBytes is fsm.Machine.CriticalHeapGapBytes.
 func (n *Node) CriticalHeapGapBytes() int64 { return n.fsm.CriticalHeapGapBytes() }
 
-// advanceDefragLoop appends no-ops while fsm.Machine.IsDefragBehind, until ctx is done. The application whose writes
-// are rejected meanwhile may be the only writer.
-func (n *Node) advanceDefragLoop(ctx context.Context) {
+// relieveMemoryLoop appends the entries that keep this node within its memory limit, until ctx is done.
+func (n *Node) relieveMemoryLoop(ctx context.Context) {
 	ticker := time.NewTicker(fsm.DefragInterval)
 	defer ticker.Stop()
 	for {
@@ -38,15 +37,18 @@ func (n *Node) advanceDefragLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if n.fsm.IsDefragBehind() {
-			n.submitNoOp(ctx)
+		if application := n.fsm.OverrunningApplication(); application != "" {
+			pause := &fsmpb.PauseApplication{Application: application}
+			n.submitOnce(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PauseApplication{PauseApplication: pause}})
+		} else if n.fsm.IsDefragBehind() { // the application whose writes are rejected may be the only writer
+			n.submitOnce(ctx, &fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}})
 		}
 	}
 }
 
-// submitNoOp ignores errors: the next tick retries.
-func (n *Node) submitNoOp(ctx context.Context) {
+// submitOnce ignores errors: the next tick retries.
+func (n *Node) submitOnce(ctx context.Context, c *fsmpb.Command) {
 	ctx, cancel := context.WithTimeout(ctx, n.config.RequestTimeout)
 	defer cancel()
-	_, _, _ = n.log.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}})
+	_, _, _ = n.log.Submit(ctx, c)
 }

@@ -1,8 +1,11 @@
 package node_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -90,5 +93,82 @@ func checkDefragBacklog(t *testing.T, store storelog.Store) {
 		return nil
 	})
 	gapBytes.Store(0)
+	testutil.Eventually(t, "a write", func() error { return execCommand(t, shop, "set", "small", "1") })
+}
+
+// gatedSnapshotStore blocks the parts of snapshots until its gate is closed.
+type gatedSnapshotStore struct {
+	storelog.Store
+	gate      chan struct{}
+	isBlocked atomic.Bool
+}
+
+func (s *gatedSnapshotStore) Put(
+	ctx context.Context, name string, value []byte, expected string, o ...storelog.WriteOption,
+) (string, error) {
+	if strings.HasPrefix(name, "part/") {
+		s.isBlocked.Store(true)
+		<-s.gate
+	}
+	return s.Store.Put(ctx, name, value, expected, o...)
+}
+
+// Only one of the servers writes the snapshot.
+func TestSnapshotOverrun_PausesOnlyItsCauseAtAllServers(t *testing.T) {
+	t.Parallel()
+	store := &gatedSnapshotStore{Store: memory.New(time.Now), gate: make(chan struct{})}
+	openGate := sync.OnceFunc(func() { close(store.gate) })
+	defer openGate()
+	var gapBytes atomic.Int64
+	c := startCluster(t, 2, func(_ int, config *node.Config) {
+		config.MemoryBytes = 768 << 20
+		config.HeapGapBytes = gapBytes.Load
+		config.HeapBytes = gapBytes.Load // must grow, or the estimate of the retained memory does not count
+		config.Store = store
+	})
+	connectShop, blog := c.namedApplication(t, "shop"), c.namedApplication(t, "blog")(0)
+	shop := connectShop(0)
+	must := func(name string, args ...string) {
+		t.Helper()
+		if err := execCommand(t, shop, name, args...); err != nil {
+			t.Fatal(name, err)
+		}
+	}
+	must("setrange", "0", "3999999", "x")
+	for n := 1; n < 30; n++ {
+		must("copy", "0", fmt.Sprint(n))
+	}
+	testutil.Eventually(t, "a snapshot", func() error {
+		must("set", "filler", strings.Repeat("x", 150_000))
+		if !store.isBlocked.Load() {
+			return errors.New("none has begun")
+		}
+		return nil
+	})
+
+	gapBytes.Store(500 << 20) // leaves the snapshot 16 MiB
+	var overwrite contract.Transaction
+	for n := range 5 {
+		overwrite.Commands = append(overwrite.Commands,
+			contract.Command{Name: "setrange", Args: []string{fmt.Sprint(n), "0", "y"}})
+	}
+	if err := shop.Exec(t.Context(), []contract.Transaction{overwrite})[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	for server := range 2 {
+		k := connectShop(server)
+		testutil.Eventually(t, "a rejected write", func() error {
+			if err := execCommand(t, blog, "set", "small", "1"); err != nil {
+				t.Fatalf("another application's write: %v", err)
+			}
+			if err := execCommand(t, k, "set", "small", "1"); err == nil || !strings.Contains(err.Error(), "snapshot") {
+				return fmt.Errorf("got %v", err)
+			}
+			return nil
+		})
+	}
+
+	gapBytes.Store(0)
+	openGate()
 	testutil.Eventually(t, "a write", func() error { return execCommand(t, shop, "set", "small", "1") })
 }

@@ -69,7 +69,7 @@ func New(c Config) (*Node, error) {
 	n := &Node{config: c, logger: c.Logger}
 	n.fsm = fsm.New(fsm.Options{
 		HashSeed: binary.NativeEndian.Uint64(seed[:]), Events: true,
-		HeapGapBytes: c.HeapGapBytes, GCCycles: gcCycles, HeapBytes: heapBytes,
+		HeapGapBytes: c.HeapGapBytes, GCCycles: gcCycles, HeapBytes: c.HeapBytes,
 		Awaited: func(term uint64, origin string, incarnation uint64) bool {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},
@@ -133,7 +133,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.sealing.Run(running) })
 	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
 	n.work.Go(func() { n.Services.RunRechecks(running) })
-	n.work.Go(func() { n.advanceDefragLoop(running) })
+	n.work.Go(func() { n.relieveMemoryLoop(running) })
 	if n.config.MemoryBytes > 0 {
 		n.work.Go(func() { n.reportCapacityLoop(running) })
 	}

@@ -156,14 +156,25 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	return Flow{Group: groupRequests, Owner: owner, Subgroup: policy}
 }
 
-// CheckFlow returns CodeOverloaded for the flow of fsm.Machine.FragmentingApplication. Its deletions have another flow.
+// CheckFlow returns CodeOverloaded for the flow of fsm.Machine.FragmentingApplication, and of an application for which
+// fsm.Machine.IsPaused. Their deletions have another flow.
 func CheckFlow(f Flow, m *fsm.Machine) error {
-	if name := m.FragmentingApplication(); name == "" || f != ApplicationFlow(name) {
+	application := f.Owner.Name
+	switch {
+	case !f.Owner.IsApplication || f != ApplicationFlow(application):
 		return nil
+	case application == m.FragmentingApplication():
+		return errMustWait("this node must first defragment the memory that the application has freed")
+	case m.IsPaused(application):
+		return errMustWait("a node must first write a snapshot, and has no memory for what the application overwrites")
 	}
+	return nil
+}
+
+func errMustWait(reason string) error {
 	return &session.Error{
 		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: fairqueue.ErrShed,
-		Message: "this node must first defragment the memory that the application has freed; the request was not executed",
+		Message: reason + "; the request was not executed",
 	}
 }
 
@@ -243,7 +254,8 @@ func isChunkOfImport(c *fsmpb.Command, m *fsm.Machine) bool {
 func isMaintenance(c *fsmpb.Command) bool {
 	switch c.Kind.(type) {
 	case *fsmpb.Command_NoOp, *fsmpb.Command_TouchBatch, *fsmpb.Command_HoldLease, *fsmpb.Command_ReportMemory,
-		*fsmpb.Command_RevalidateSession, *fsmpb.Command_RecheckUser, *fsmpb.Command_ReplaceSealed:
+		*fsmpb.Command_RevalidateSession, *fsmpb.Command_RecheckUser, *fsmpb.Command_ReplaceSealed,
+		*fsmpb.Command_PauseApplication:
 		return true
 	}
 	return false

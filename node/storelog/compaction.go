@@ -91,8 +91,7 @@ func (l *Log) compactIfDue() {
 		defer l.snapshots.writing.Store(false)
 		began := l.config.Monotonic()
 		err := errors.Join(l.compact(l.ctx), l.trimIfDue(l.ctx))
-		// back off so that repeated attempts do not overload the store
-		pause := max(time.Second, backoffFactor*(l.config.Monotonic()-began))
+		pause := l.compactionBackoff(l.config.Monotonic() - began)
 		l.snapshots.fullRetryAt.Store(int64(l.config.Monotonic() + pause))
 		if err != nil && l.ctx.Err() == nil {
 			l.logger.Warn("failed to write a snapshot, so the log in the store keeps growing; retrying", slog.Any("error", err))
@@ -100,6 +99,17 @@ func (l *Log) compactIfDue() {
 		}
 	})
 }
+
+// compactionBackoff returns the wait after an attempt of the given duration, so that retries do not overload the store.
+func (l *Log) compactionBackoff(attempt time.Duration) time.Duration {
+	if l.isApplicationPausedForRetry() {
+		return time.Second
+	}
+	return max(time.Second, backoffFactor*attempt)
+}
+
+// isApplicationPausedForRetry reports whether an application can write again only after this server's next snapshot.
+func (l *Log) isApplicationPausedForRetry() bool { return l.machine.OverrunningApplication() != "" }
 
 // isOtherServerWritingSnapshot reports whether another server is writing a snapshot. The claim of a server that has
 // left or given up does not count.
@@ -139,7 +149,9 @@ func (l *Log) compact(ctx context.Context) error {
 	if errors.Is(err, errClaimLost) {
 		return nil
 	} else if err != nil {
-		l.releaseSnapshotClaim(ctx, id)
+		if !l.isApplicationPausedForRetry() {
+			l.releaseSnapshotClaim(ctx, id)
+		}
 		return err
 	}
 	var old snapshotRef

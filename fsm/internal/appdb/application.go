@@ -132,7 +132,7 @@ func (t *Table) Configure(a *Application, to session.Application) {
 	next.CreatedAt = a.settings.CreatedAt
 	if !classifyAlike(a.settings.Application, to) {
 		next.Generation++
-		next.Reclassifying = a.memoryBytes() > 0
+		next.Reclassifying = a.MemoryBytes() > 0
 		t.putMetadata(a, UsersRecognisedKey, nil)
 	}
 	a.settings = &next

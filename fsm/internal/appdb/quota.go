@@ -94,7 +94,7 @@ func (t *Table) quota(u memoryUse, a *Application) int64 {
 		return a.settings.MaxMemoryBytes
 	}
 	share := u.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
-	return max(1, min(share, budget-u.Total+a.memoryBytes()))
+	return max(1, min(share, budget-u.Total+a.MemoryBytes()))
 }
 
 // share returns the part of pool, the budget of all applications, for one that requests maxBytes; 0 = an equal share.
@@ -113,8 +113,8 @@ func (u memoryUse) share(maxBytes, pool int64) int64 {
 	return int64(share)
 }
 
-// memoryBytes returns the accounted bytes of an application. They depend on its content alone.
-func (a *Application) memoryBytes() int64 { return a.sessionBytes + a.plainKeyBytes() }
+// MemoryBytes returns the accounted bytes of an application. They depend on its content alone.
+func (a *Application) MemoryBytes() int64 { return a.sessionBytes + a.plainKeyBytes() }
 
 // plainKeyBytes returns the memory charged for the application's plain keys, which are stored outside the arena.
 func (a *Application) plainKeyBytes() (bytes int64) {
@@ -211,7 +211,7 @@ func (o *overlay) reserveMemory() error {
 		return nil
 	}
 	plain := newShortage(o.plainKeyLimit(quota, g.plainKeys), o.app.plainKeyBytes(), g.plainKeys)
-	total := newShortage(g.totalLimit(quota), o.app.memoryBytes(), growth)
+	total := newShortage(g.totalLimit(quota), o.app.MemoryBytes(), growth)
 	if plain.wanted <= 0 && total.wanted <= 0 {
 		return nil
 	}
@@ -269,7 +269,7 @@ func (t *Table) describe(use memoryUse, a *Application) session.Application {
 	out := a.Describe()
 	out.CreatedAt = t.env.WallOffset.Time(out.CreatedAt.UnixMilli())
 	out.Usage = session.ApplicationUsage{
-		MemoryBytes: a.memoryBytes(), QuotaBytes: t.quota(use, a), Incidents: t.incidents(a),
+		MemoryBytes: a.MemoryBytes(), QuotaBytes: t.quota(use, a), Incidents: t.incidents(a),
 		UserSessions: a.userSessions, UnreadableSessions: a.unreadableSessions, UsersRecognised: a.recognisesUsers(),
 		SessionsWithoutTTL: a.sessionsWithoutTTL(),
 	}
