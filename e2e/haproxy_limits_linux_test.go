@@ -26,8 +26,11 @@ type stubbedBalancer struct {
 
 func startStubbedBalancer(t *testing.T) *stubbedBalancer {
 	b := new(stubbedBalancer)
-	backend := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/slow" {
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/readyz":
+			fmt.Fprint(w, "ready") // HAProxy takes a response without a body for that of a draining node
+		case "/slow":
 			b.held.Add(1)
 			<-r.Context().Done()
 			b.held.Add(-1)
