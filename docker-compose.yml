@@ -58,6 +58,7 @@ services:
     image: haproxy:2.6
     restart: unless-stopped
     stop_signal: SIGUSR1 # HAProxy finishes in-flight requests
+    sysctls: {net.ipv4.tcp_tw_reuse: 1} # see deploy/haproxy.cfg
     environment:
       {LB_LISTEN: ":8690", NODE1: "hydrastore1:8700", NODE2: "hydrastore2:8700", NODE3: "hydrastore3:8700",
        REDIS_LISTEN: ":8703", REDIS1: "hydrastore1:8703", REDIS2: "hydrastore2:8703", REDIS3: "hydrastore3:8703"}
