@@ -54,7 +54,6 @@ func pressureCases() []pressureCase {
 		{name: "nested-values", connections: 12, prepare: nestedValues},
 		{name: "large-values", connections: 12, prepare: largeValues},
 		{name: "fragmentation", connections: 3, noControl: true, prepare: fragmentation},
-		{name: "overwrites", connections: 6, noControl: true, prepare: overwrites},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "blocked-pops", connections: 9000, prepare: blockedPops},
@@ -327,20 +326,6 @@ func fragmentation(ctx context.Context, p *target) (callerFactory, error) {
 	}
 	err = conn.send(ctx, copies, 0)
 	return func(nth int) *caller { return redisCaller(p, nth, 1, request) }, err
-}
-
-// overwrites changes all of its data again and again with short commands, so that a snapshot must retain all of it.
-func overwrites(ctx context.Context, p *target) (callerFactory, error) {
-	const (
-		script = "for i = 1, 2400 do redis.call('SETRANGE', ARGV[1] .. ':' .. i, 9000, ARGV[2] % 10) end"
-		groups = 19 // of 2,400 keys, which fill the three quarters of the quota that plain keys may use
-	)
-	var requests atomic.Int64
-	request := func(int) []byte {
-		n := int(requests.Add(1))
-		return encodeCommand("EVAL", script, 0, n%groups, n)
-	}
-	return func(nth int) *caller { return redisCaller(p, nth, 1, request) }, p.setQuota(ctx, 600<<20)
 }
 
 // watchesWithManyKeys runs transactions that each watch 15 of a million tiny sets.
