@@ -57,6 +57,7 @@ func (c *conn) blockingPop(r request) {
 		if !c.canSendReplies() {
 			return
 		}
+		c.noteBlockingCommand(r)
 		reply, err = c.awaitPop(contract.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w, setDeadline)
 	}
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r, reply, err) })

@@ -50,6 +50,7 @@ func (c *conn) blockingRead(r request) {
 	if !c.canSendReplies() {
 		return
 	}
+	c.noteBlockingCommand(r)
 	w := c.newWaiter(keyspace.TypeStream, keys)
 	w.setTimeout(timeout)
 	reply, err := c.awaitEntries(&streamRead{

@@ -100,6 +100,7 @@ func (c *conn) serve() {
 		c.dispatch(f)
 		c.countKeylessCommand()
 		c.noteCommand()
+		c.noteRetainedBytes()
 	}
 	c.flush()
 	if c.keyspace != nil {

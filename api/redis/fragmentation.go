@@ -24,7 +24,7 @@ const (
 	heapGapInterval = 250 * time.Millisecond
 )
 
-// noteRetainedBytes updates conn.retainedBytes before the connection waits for input.
+// noteRetainedBytes updates conn.retainedBytes after a command, and before the connection waits for input.
 func (c *conn) noteRetainedBytes() {
 	objects := c.in.PartialWords + len(c.watches.keys)
 	if c.multi != nil {
@@ -33,11 +33,19 @@ func (c *conn) noteRetainedBytes() {
 	if c.subscriber != nil {
 		objects += c.subscriber.subscriptionCount()
 	}
-	var bytes int64
-	if n := int64(objects); n > 0 {
-		bytes = min(n*maxSpanBytes, n*pageBytes+spanObjects*int64(c.account.usedBytes()))
-	}
-	c.retainedBytes.Store(bytes)
+	c.retainedBytes.Store(maxRetainedBytes(objects, c.account.usedBytes()))
+}
+
+// noteBlockingCommand is noteRetainedBytes before a command that may keep its arguments for any time.
+func (c *conn) noteBlockingCommand(r request) {
+	c.noteRetainedBytes()
+	c.retainedBytes.Add(maxRetainedBytes(len(r.args), r.held))
+}
+
+// maxRetainedBytes bounds the spans that objects with a total size of bytes can keep in use.
+func maxRetainedBytes(objects, bytes int) int64 {
+	n := int64(objects)
+	return min(n*maxSpanBytes, n*pageBytes+spanObjects*int64(bytes))
 }
 
 // limitHeapGapsLoop polls Config.HeapGapBytes until ctx is done.
@@ -69,7 +77,7 @@ func (s *Server) limitHeapGaps() {
 		}
 		s.metrics.quotaExceeded.WithLabelValues(app.name, quotaBuffers).Add(float64(len(victims)))
 		s.quotaLog.Log(s.config.Logger, slog.LevelWarn, app.name,
-			"the memory is too fragmented; closing connections with many queued arguments, watches or subscriptions",
+			"the memory is too fragmented; closing connections with many pending arguments, watches or subscriptions",
 			slog.String("application", app.name), slog.Int("connections", len(victims)))
 		for _, c := range victims {
 			c.dismiss()

@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -27,6 +28,18 @@ func TestHeapGaps_CloseConnectionsThatCanRetainThem(t *testing.T) {
 			for range names {
 				w.expect("…subscribe…")
 			}
+		},
+		"subscriptions before a blocking command": func(w *wire) {
+			w.play("…server…", "HELLO 3")
+			w.send(encode(with("SUBSCRIBE")...) + encode("BLPOP", "list", "0"))
+			for range names {
+				w.expect("…subscribe…")
+			}
+		},
+		"keys of a blocking pop": func(w *wire) { w.send(encode(append(with("BLPOP"), "0")...)) },
+		"keys of a blocking read": func(w *wire) {
+			ids := slices.Repeat([]string{"$"}, len(names)/2)
+			w.send(encode(slices.Concat([]string{"XREAD", "BLOCK", "0", "STREAMS"}, names[:len(ids)], ids)...))
 		},
 		"unfinished command": func(w *wire) { w.send(strings.TrimSuffix(encode(with("DEL")...), "\r\n")) },
 	} {
