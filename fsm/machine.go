@@ -44,6 +44,8 @@ type Options struct {
 	// the waits for a snapshot, and pauses. The state does not depend on it. It must be safe for concurrent use. nil =
 	// time stands still, and Apply releases the lock after each slice.
 	Now func() time.Time
+	// After is time.After by the clock of Now. It ends a long wait for a PacedSnapshot. nil = there are no overruns.
+	After func(time.Duration) <-chan time.Time
 }
 
 const (
@@ -72,6 +74,7 @@ type Machine struct {
 	overrun          atomic.Pointer[snapshotOverrun] // nil = none
 	pauses           pauses
 	now              func() time.Time
+	after            func(time.Duration) <-chan time.Time
 	observers        observers
 	summary          atomic.Pointer[Summary]
 	clockMS          atomic.Int64 // a copy of the state's, stored under the write lock
@@ -92,6 +95,7 @@ func New(o Options) *Machine {
 		heapBytes:        o.HeapBytes,
 		gcCycles:         o.GCCycles,
 		now:              o.Now,
+		after:            o.After,
 		pauses:           pauses{until: map[string]time.Time{}},
 		observers:        observers{removed: o.Removed, listeners: appdb.Listeners{}},
 	}
@@ -107,6 +111,9 @@ func New(o Options) *Machine {
 	}
 	if m.now == nil {
 		m.now = func() time.Time { return time.Time{} }
+	}
+	if m.after == nil {
+		m.after = func(time.Duration) <-chan time.Time { return nil }
 	}
 	if o.Events {
 		m.observers.events = &eventRecorder{}

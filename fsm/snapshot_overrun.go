@@ -86,7 +86,7 @@ func (h *snapshotHold) overrunTimer(nominalWait time.Duration) <-chan time.Time 
 	if h.delay+nominalWait <= maxPaceDelay || h.mainConsumer() == "" || h.machine.overrunCount() >= maxOverruns {
 		return nil
 	}
-	return time.After(maxPaceDelay - h.delay)
+	return h.machine.after(maxPaceDelay - h.delay)
 }
 
 func (h *snapshotHold) cancelAsOverrun() {

@@ -15,7 +15,7 @@ import (
 // writes its snapshot in 2.4 s, and may retain 16 MiB meanwhile.
 func newOverrunShop(t *testing.T, smallKeys int) *shop {
 	t.Helper()
-	a := newShop(t, fsm.Options{Now: time.Now})
+	a := newShop(t, fsm.Options{Now: time.Now, After: time.After})
 	a.fill(plainKeys(heldBytes), smallKeys)
 	a.doAll("setrange 0 3999999 x")
 	for n := 1; n < 60; n++ {

@@ -74,6 +74,7 @@ func New(c Config) (*Node, error) {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},
 		Now:     time.Now,
+		After:   time.After,
 		Self:    func() string { return n.log.NodeID() },
 		Removed: func(id session.ID, why fsm.SessionEndCause) { n.Services.OnRemove(id, why) },
 	})
