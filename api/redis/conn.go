@@ -86,7 +86,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 
 func (c *conn) serve() {
 	defer c.close()
-	for c.canSendReplies() {
+	for c.canSendReplies() && !c.transport.expired.Load() {
 		f, err := c.in.Next()
 		if err != nil {
 			if _, malformed := errors.AsType[resp.ProtocolError](err); malformed {
@@ -148,6 +148,16 @@ func (c *conn) dismiss() {
 	if !c.dismissed.Swap(true) {
 		c.transport.interruptRead()
 	}
+}
+
+// evictionGrace is how long an evicted connection still begins commands that have arrived.
+const evictionGrace = time.Second
+
+// evict is dismiss for a connection whose resources are needed. Its client cannot delay the end by more than
+// evictionGrace, the command in progress and twice lingerTimeout, however slowly it reads.
+func (c *conn) evict() {
+	c.dismiss()
+	time.AfterFunc(evictionGrace, c.transport.expire)
 }
 
 func (c *conn) markUsed() { c.lastUse.Store(int64(time.Since(c.server.startedAt))) }

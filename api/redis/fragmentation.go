@@ -80,7 +80,7 @@ func (s *Server) limitHeapGaps() {
 			"the memory is too fragmented; closing connections with many pending arguments, watches or subscriptions",
 			slog.String("application", app.name), slog.Int("connections", len(victims)))
 		for _, c := range victims {
-			c.dismiss()
+			c.evict()
 		}
 	}
 }

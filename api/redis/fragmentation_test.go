@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
@@ -70,4 +71,28 @@ func TestHeapGaps_CloseConnectionsThatCanRetainThem(t *testing.T) {
 			h.wantExceeded("shop", "buffers", 1)
 		})
 	}
+}
+
+func TestHeapGaps_CloseConnectionThatReadsSlowly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var gaps atomic.Int64
+		config := redis.DefaultConfig()
+		config.HeapGapBytes = gaps.Load
+		_, w := openPipe(t, config)
+		read, _ := w.hugeRead()
+		w.play("+OK", "WATCH a b c d e f g h")
+		w.send(strings.Repeat(read+"\r\n", 3))
+		gaps.Store(64 << 10)
+		began := time.Now()
+		for time.Since(began) < time.Minute {
+			if _, err := w.replies.Discard(64 << 10); err != nil {
+				break
+			}
+			time.Sleep(500 * time.Millisecond)
+		}
+		if took := time.Since(began); took > 4*time.Second {
+			t.Errorf("the connection lasted %v of simulated time", took)
+		}
+	})
 }

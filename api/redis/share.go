@@ -25,7 +25,7 @@ func newConnectionShares(maxConnections int) *connectionShares {
 	return &connectionShares{max: max(1, maxConnections-loginSlots), byApp: map[string]map[*conn]struct{}{}}
 }
 
-// add counts a new connection of an application. Beyond the limit, it dismisses a long-idle connection of the
+// add counts a new connection of an application. Beyond the limit, it evicts a long-idle connection of the
 // application that has the most, and returns that application and its number of connections. A tie goes against the
 // new connection's application.
 func (s *connectionShares) add(application string, c *conn) (largest string, connections int) {
@@ -49,7 +49,7 @@ func (s *connectionShares) add(application string, c *conn) (largest string, con
 	connections = len(s.byApp[largest])
 	victim := longestIdle(s.byApp[largest])
 	s.removeLocked(largest, victim)
-	victim.dismiss()
+	victim.evict()
 	return largest, connections
 }
 
@@ -72,7 +72,7 @@ func longestIdle(conns map[*conn]struct{}) (idlest *conn) {
 	return idlest
 }
 
-// remove undoes add, unless the connection has been dismissed to make room.
+// remove undoes add, unless the connection has been evicted to make room.
 func (s *connectionShares) remove(application string, c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

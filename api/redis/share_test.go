@@ -60,6 +60,16 @@ func TestConnections_LargestApplicationMakesRoom(t *testing.T) {
 	}
 }
 
+func TestConnections_EvictedOneIsClosedAlthoughItDoesNotRead(t *testing.T) {
+	t.Parallel()
+	h := start(t, fourteenConnections, noWriteTimeout)
+	h.open().requestHugeReply()
+	for range 14 {
+		h.open()
+	}
+	testutil.Eventually(t, "the release of its reply", func() bool { return h.held() < 1e6 })
+}
+
 func TestConnections_ClientWithoutKeyClosesNoApplication(t *testing.T) {
 	t.Parallel()
 	h := start(t, fourteenConnections)

@@ -23,7 +23,8 @@ const (
 
 var largeChunks = sync.Pool{New: func() any { return new([largeChunk]byte) }}
 
-// transport is a socket with interruptible reads and read-ahead. Other goroutines may call only wake and abort.
+// transport is a socket with interruptible reads and read-ahead. Other goroutines may call only interruptRead,
+// expire and abort.
 type transport struct {
 	raw          *connlimit.Conn
 	socket       net.Conn // raw, or TLS over it
@@ -37,6 +38,9 @@ type transport struct {
 	readErr, writeErr error
 	woken             atomic.Bool
 
+	expired atomic.Bool // set by expire
+	closeBy time.Time   // the deadline of all writes since then; zero before the first
+
 	stall     *time.Timer // runs readAheadWhileWriteBlocks
 	writing   atomic.Bool
 	stallDone chan struct{}
@@ -49,6 +53,12 @@ func (t *transport) interruptRead() {
 }
 
 func (t *transport) abort() { _ = t.raw.Close() }
+
+// expire leaves the write in progress lingerTimeout, and as much to all later writes together.
+func (t *transport) expire() {
+	t.expired.Store(true)
+	_ = t.raw.SetWriteDeadline(time.Now().Add(lingerTimeout))
+}
 
 // readSocket reads from the socket once. It returns 0 if the deadline passes, another goroutine interrupts the read, or
 // an error occurs.
@@ -131,11 +141,7 @@ func (t *transport) Write(p []byte) (n int, _ error) {
 	if t.writeErr != nil {
 		return 0, t.writeErr
 	}
-	deadline := t.writeBy
-	if deadline.IsZero() {
-		deadline = time.Now().Add(t.writeTimeout)
-	}
-	t.raw.SetWriteDeadline(deadline)
+	t.setWriteDeadline()
 	t.writing.Store(true)
 	if t.stall == nil {
 		t.stallDone = make(chan struct{})
@@ -151,6 +157,21 @@ func (t *transport) Write(p []byte) (n int, _ error) {
 		t.interruptRead() // repeated in case the read-ahead consumed an interrupt from another goroutine
 	}
 	return n, t.writeErr
+}
+
+func (t *transport) setWriteDeadline() {
+	deadline := t.writeBy
+	if deadline.IsZero() {
+		deadline = time.Now().Add(t.writeTimeout)
+	}
+	_ = t.raw.SetWriteDeadline(deadline)
+	if !t.expired.Load() { // checked afterwards, so that the deadline of a concurrent expire is not lost
+		return
+	}
+	if t.closeBy.IsZero() {
+		t.closeBy = time.Now().Add(lingerTimeout)
+	}
+	_ = t.raw.SetWriteDeadline(t.closeBy)
 }
 
 func (t *transport) readAheadWhileWriteBlocks() {
