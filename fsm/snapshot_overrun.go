@@ -30,7 +30,7 @@ const (
 type snapshotOverrun struct {
 	application string
 	count       int             // of consecutive overruns
-	untilMS     int64           // by the replicated clock
+	until       time.Time       // by Options.Now, because the replicated clock stands still while apply does
 	retry       context.Context // its snapshotHold.ended; nil = it has not begun
 }
 
@@ -43,7 +43,7 @@ func nominalSnapshotTime(bytes int64) time.Duration {
 // no lock.
 func (m *Machine) OverrunningApplication() string {
 	overrun := m.overrun.Load()
-	if overrun == nil || m.ClockMS() > overrun.untilMS {
+	if overrun == nil || m.now().After(overrun.until) {
 		return ""
 	}
 	if overrun.retry != nil && overrun.retry.Err() != nil {
@@ -75,9 +75,7 @@ func (m *Machine) overrunCount() int {
 // recordOverrun counts the overrun of a snapshot of a state with stateBytes.
 func (m *Machine) recordOverrun(application string, stateBytes int64) {
 	maxPause := maxRetryDelay + pauseSlowdown*nominalSnapshotTime(stateBytes)
-	m.overrun.Store(&snapshotOverrun{
-		application: application, count: m.overrunCount() + 1, untilMS: m.ClockMS() + maxPause.Milliseconds(),
-	})
+	m.overrun.Store(&snapshotOverrun{application: application, count: m.overrunCount() + 1, until: m.now().Add(maxPause)})
 }
 
 // overrunTimer returns a channel that fires when an entry must stop waiting, or nil if it must not. The wait would take

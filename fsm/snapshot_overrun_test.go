@@ -85,6 +85,7 @@ func TestPacedSnapshot_OverrunDelaysBrieflyAndNamesItsCauseUntilRetryEnds(t *tes
 	})
 }
 
+// A node that applies nothing can still append entries, and would keep the application paused at all others.
 func TestPacedSnapshot_HungRetryDoesNotProlongPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -94,8 +95,7 @@ func TestPacedSnapshot_HungRetryDoesNotProlongPause(t *testing.T) {
 		}
 		beginHungSnapshot(t, a)
 		for _, want := range []string{"shop", ""} {
-			a.clock += 10_000
-			a.apply()
+			time.Sleep(10 * time.Second)
 			if got := a.m.OverrunningApplication(); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
