@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -15,21 +14,13 @@ import (
 
 func alwaysFragmented() int64 { return math.MaxInt64 }
 
-// usedSpanBytes returns the memory of the spans that hold reachable objects. Its callers must not be parallel tests.
-func usedSpanBytes() int64 {
-	testutil.LiveHeapBytes()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapInuse)
-}
-
 // Not parallel: it measures the heap.
 func TestDefragment_ReleasesSparseSpans(t *testing.T) {
 	const count, perSpan = 3500, 7 // Go's spans of 48 KiB hold seven strings of this size
 	value := strings.Repeat("x", 6900)
 	var gapBytes int64
 	a := newShop(t, fsm.Options{HeapGapBytes: func() int64 { return gapBytes }})
-	empty := usedSpanBytes()
+	empty := testutil.UsedSpanBytes()
 	for n := range count {
 		a.done(operation("set", fmt.Sprint(n), value))
 	}
@@ -41,7 +32,7 @@ func TestDefragment_ReleasesSparseSpans(t *testing.T) {
 	a.entries = nil
 	before, firstIndex := snapshotOf(t, a.m), a.index+1
 	empty += int64(cap(before))
-	sparse := usedSpanBytes() - empty
+	sparse := testutil.UsedSpanBytes() - empty
 	// Go fills the free slots of one span after the other. Garbage of this size, or a collection during the pass, would
 	// scatter the copies. A node's threshold allows for the gaps that this leaves, but here they exceed the state.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
@@ -49,7 +40,7 @@ func TestDefragment_ReleasesSparseSpans(t *testing.T) {
 	for range 64 {
 		a.apply()
 	}
-	dense, accounted := usedSpanBytes()-empty, a.m.MemoryBytes()
+	dense, accounted := testutil.UsedSpanBytes()-empty, a.m.MemoryBytes()
 	if sparse < 3*accounted || dense > 2*accounted {
 		t.Errorf("the spans of a state of %d bytes went from %d to %d bytes", accounted, sparse, dense)
 	}

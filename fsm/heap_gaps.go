@@ -46,6 +46,12 @@ func (m *Machine) FragmentingApplication() string {
 	return ""
 }
 
+// IsHeapFragmented measures the gaps in this node's heap, and reports whether they suffice to start a pass. That moves
+// only the state, so the caller should move or drop the other objects that clients can make it keep.
+func (m *Machine) IsHeapFragmented() bool {
+	return m.heapGapBytes != nil && m.heapGapBytes() > withReadLock(m, (*state).heapGapThresholdBytes)
+}
+
 // CriticalHeapGapBytes measures the gaps in this node's heap. It returns them if their excess is more than half of that
 // which makes IsDefragBehind true, and otherwise 0. Gaps between other objects than plain keys must be closed then, or
 // they would get an application's writes rejected.

@@ -76,15 +76,15 @@ func TestDefragment_ReleasesSpansOfRecords(t *testing.T) {
 	const count = 64_000
 	var gapBytes int64
 	l := newLog(t, fsm.Options{HeapGapBytes: func() int64 { return gapBytes }})
-	empty := usedSpanBytes()
+	empty := testutil.UsedSpanBytes()
 	l.logInInOrder(count)
 	l.applyEach(revokeKey, numbersBelow(count, func(n int) bool { return (n+1)/16%4 != 0 })) // whole chunks
-	sparse := usedSpanBytes() - empty
+	sparse := testutil.UsedSpanBytes() - empty
 	gapBytes = math.MaxInt64
 	for range 100 {
 		l.apply()
 	}
-	dense := usedSpanBytes() - empty
+	dense := testutil.UsedSpanBytes() - empty
 	t.Logf("the spans of a state of %d bytes went from %d to %d bytes", l.m.MemoryBytes(), sparse, dense)
 	if dense > sparse*3/4 {
 		t.Error("less than a quarter was released")

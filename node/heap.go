@@ -46,6 +46,28 @@ func (n *Node) relieveMemoryLoop(ctx context.Context) {
 	}
 }
 
+const (
+	fragmentationCheckInterval = time.Second
+	// minServicesDefragInterval keeps the cost of compiling all scripts again small, if the gaps have another cause.
+	minServicesDefragInterval = 10 * time.Second
+)
+
+// defragmentServicesLoop does for the services' memory what Apply does for the state, until ctx is done.
+func (n *Node) defragmentServicesLoop(ctx context.Context) {
+	for {
+		wait := fragmentationCheckInterval
+		if n.fsm.IsHeapFragmented() {
+			n.Services.Defragment()
+			wait = minServicesDefragInterval
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // submitOnce ignores errors: the next tick retries.
 func (n *Node) submitOnce(ctx context.Context, c *fsmpb.Command) {
 	ctx, cancel := context.WithTimeout(ctx, n.config.RequestTimeout)

@@ -96,6 +96,37 @@ func checkDefragBacklog(t *testing.T, store storelog.Store) {
 	testutil.Eventually(t, "a write", func() error { return execCommand(t, shop, "set", "small", "1") })
 }
 
+// Not parallel: it measures the heap.
+func TestFragmentedHeap_DropsCompiledScripts(t *testing.T) {
+	const scripts, constantBytes = 10, 500_000
+	var gapBytes atomic.Int64
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		config.MemoryBytes = 1 << 30
+		config.HeapGapBytes = gapBytes.Load
+	})
+	shop := c.namedApplication(t, "shop")(0)
+	runScripts := func() {
+		t.Helper()
+		for n := range scripts {
+			source := fmt.Sprintf("return #'%0*d'", constantBytes, n)
+			if err := execCommand(t, shop, "eval", source, "0"); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	runScripts()
+	before := testutil.LiveHeapBytes()
+
+	gapBytes.Store(120 << 20)
+	testutil.Eventually(t, "the release of the sources and constants", func() error {
+		if got, want := before-testutil.LiveHeapBytes(), int64(3*scripts*constantBytes/2); got < want {
+			return fmt.Errorf("released %d bytes, want %d", got, want)
+		}
+		return nil
+	})
+	runScripts()
+}
+
 // gatedSnapshotStore blocks the parts of snapshots until its gate is closed.
 type gatedSnapshotStore struct {
 	storelog.Store

@@ -135,6 +135,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
 	n.work.Go(func() { n.Services.RunRechecks(running) })
 	n.work.Go(func() { n.relieveMemoryLoop(running) })
+	n.work.Go(func() { n.defragmentServicesLoop(running) })
 	if n.config.MemoryBytes > 0 {
 		n.work.Go(func() { n.reportCapacityLoop(running) })
 	}

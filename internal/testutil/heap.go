@@ -8,6 +8,9 @@ func LiveHeapBytes() int64 { return int64(statsAfterCollection().HeapAlloc) }
 // LiveHeapObjects is LiveHeapBytes for the number of those objects.
 func LiveHeapObjects() int64 { return int64(statsAfterCollection().HeapObjects) }
 
+// UsedSpanBytes is LiveHeapBytes for the spans that hold those objects, including the gaps between them.
+func UsedSpanBytes() int64 { return int64(statsAfterCollection().HeapInuse) }
+
 func statsAfterCollection() (stats runtime.MemStats) {
 	runtime.GC()
 	runtime.GC() // sync.Pool keeps its objects for one cycle

@@ -73,6 +73,10 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 // Close stops the work that continues after replies, and waits for it.
 func (s *Service) Close() { s.background.close() }
 
+// Defragment frees the spans of Go's heap that the constants of compiled scripts keep in use. Each script is compiled
+// again at its next use.
+func (s *Service) Defragment() { s.compiled.clear() }
+
 // OpenKeyspace returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
 // client's address as the log encodes it.
 func (s *Service) OpenKeyspace(application *fsm.AppSettings, call contract.Call, address []byte) contract.Keyspace {

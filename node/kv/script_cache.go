@@ -59,6 +59,13 @@ func (c *scriptCache) put(application, source string, compiled *script.Script) {
 	c.bytes += size
 }
 
+// clear drops all scripts. Those that are running stay valid.
+func (c *scriptCache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.byApplication, c.bytes = nil, 0
+}
+
 func (c *scriptCache) evictLargestLocked() {
 	var largest string
 	for application, scripts := range c.byApplication {

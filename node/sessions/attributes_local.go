@@ -3,6 +3,8 @@ package sessions
 import (
 	"encoding/json"
 	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -177,17 +179,38 @@ func (l *localAttributes) drop(id session.ID) {
 
 // retain deletes the attributes of all sessions that no longer exist.
 func (l *localAttributes) retain(alive func(session.ID) bool) {
-	l.mu.Lock()
-	ids := make([]session.ID, 0, len(l.bySession))
-	for id := range l.bySession {
-		ids = append(ids, id)
-	}
-	l.mu.Unlock()
-	for _, id := range ids {
+	for _, id := range l.sessionIDs() {
 		if !alive(id) {
 			l.drop(id)
 		}
 	}
+}
+
+func (l *localAttributes) sessionIDs() []session.ID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.bySession))
+}
+
+// defragment replaces all attributes with copies. These fill the gaps of a few spans, and Go frees the others.
+func (l *localAttributes) defragment() {
+	for _, id := range l.sessionIDs() {
+		l.relocate(id)
+	}
+}
+
+func (l *localAttributes) relocate(id session.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	entry, found := l.bySession[id]
+	if !found {
+		return
+	}
+	relocated := make(session.Attributes, len(entry.attributes))
+	for name, value := range entry.attributes {
+		relocated[strings.Clone(name)] = slices.Clone(value)
+	}
+	l.bySession[id] = localEntry{owner: entry.owner, attributes: relocated}
 }
 
 // usage returns the number of sessions with local attributes and their size in bytes.

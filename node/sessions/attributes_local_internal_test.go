@@ -1,9 +1,13 @@
 package sessions
 
 import (
+	"bytes"
+	"fmt"
+	"runtime/debug"
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -49,6 +53,35 @@ func TestLocalAttributes_ServiceLeavesOtherSharesOfItsUser(t *testing.T) {
 	for n, owner := range []localOwner{newLocalOwner("ada", "shop", true), newLocalOwner("ada", "desk", false)} {
 		if err := l.patch(session.ID{byte(n), 1}, owner, patch); err != nil {
 			t.Errorf("%+v: %v", owner, err)
+		}
+	}
+}
+
+// Not parallel: it measures the heap.
+func TestLocalAttributes_DefragmentReleasesSparseSpans(t *testing.T) {
+	const count, perSpan, valueBytes = 16_000, 8, 1000 // Go's spans of 8 KiB hold eight values of this size
+	l := newLocalAttributes(32<<20, 16<<10)
+	idOf := func(n int) session.ID { return session.ID{byte(n), byte(n >> 8)} }
+	valueOf := func(n int) []byte { return fmt.Appendf(make([]byte, 0, valueBytes), "1%0*d", valueBytes-1, n) }
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would scatter the values
+	for n := range count {
+		if err := l.patch(idOf(n), localOwner{}, session.AttributePatch{"a": valueOf(n)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for n := range count {
+		if n%perSpan != 0 {
+			l.drop(idOf(n))
+		}
+	}
+	sparse := testutil.UsedSpanBytes()
+	l.defragment()
+	if got, want := sparse-testutil.UsedSpanBytes(), int64(count*valueBytes/2); got < want {
+		t.Errorf("released %d bytes, want at least %d", got, want)
+	}
+	for n := 0; n < count; n += perSpan {
+		if got := l.get(idOf(n))["a"]; !bytes.Equal(got, valueOf(n)) {
+			t.Fatalf("session %d has the value %s", n, got)
 		}
 	}
 }

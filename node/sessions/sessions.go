@@ -137,5 +137,8 @@ func (s *Sessions) OnReplace() {
 	})
 }
 
+// DefragmentLocalAttributes moves the node-local attributes, so that they keep few spans of Go's heap in use.
+func (s *Sessions) DefragmentLocalAttributes() { s.local.defragment() }
+
 // LocalAttributeUsage returns the number of sessions with node-local attributes, and their size in bytes.
 func (s *Sessions) LocalAttributeUsage() (sessions, bytes int) { return s.local.usage() }

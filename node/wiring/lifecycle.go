@@ -55,3 +55,10 @@ func (s *Services) AcquireLease(
 ) (held bool, currentNote []byte, err error) {
 	return s.core.AcquireLease(ctx, serverID, name, d, note)
 }
+
+// Defragment moves or drops the objects outside the state machine that clients can make a node keep for any time:
+// node-local attributes and compiled scripts. It takes time in proportion to Config.LocalAttributeBytes.
+func (s *Services) Defragment() {
+	s.DefragmentLocalAttributes()
+	s.kv.Defragment()
+}
