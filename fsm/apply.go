@@ -43,7 +43,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	elapsed := time.Duration(max(0, e.ClockMs-s.ClockMS)) * time.Millisecond
 	m.boundRetention(elapsed)
 	m.beginEntry(index, e)
-	m.compact(len(data))
+	m.compact()
 	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}
 	removals := m.removeEnded(cmp.Or(int(e.MaxRemovals), m.removalsPerEntry))
 	s.evictionBudget = newEvictionBudget(removals.backlog, m.removalsPerEntry)

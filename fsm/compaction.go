@@ -13,6 +13,8 @@ const (
 	// minVisitsPerEntry completes a compaction even if little is written.
 	minVisitsPerEntry = 1024
 	visitsPerLock     = 64
+	// bytesPerReclaim of new memory pay for one mem.Arena.Reclaim: a million blobs take 4 MiB.
+	bytesPerReclaim = 16 << 10
 )
 
 // compaction is the progress of a pass over all sessions and users.
@@ -20,26 +22,57 @@ type compaction struct {
 	running     bool
 	lastSession sessionSlot
 	lastUser    userSlot
-	// residueBytes is the fragmentation that the last pass has left. It does not count towards the next one.
+	// residueBytes is the slabs that the last pass has failed to release. They do not count towards the next one.
 	residueBytes int64
+	// footprintBytes is state.footprintBytes after the previous entry's part; 0 = that entry had nothing to do.
+	footprintBytes int64
 }
 
-// compact does the part of a compaction that an entry of entryBytes pays for: a pass ends before the entries during it
-// have written as many bytes as start the next. It pauses while a snapshot runs, which would retain every moved blob.
-func (m *Machine) compact(entryBytes int) {
+// compact does the part of a compaction that the previous entry has to pay for: a pass ends before the entries during
+// it have taken as much new memory as starts the next. An entry's size is no measure of that, because a short command
+// can store megabytes. It pauses while a snapshot runs, which would retain every moved blob.
+func (m *Machine) compact() {
 	s := stateOf(m)
 	c := &s.compaction
 	if s.SnapshotGen != 0 {
 		s.arena.EndCompaction()
-		c.running = false
+		*c = compaction{residueBytes: c.residueBytes}
 		return
 	}
+	var grownBytes int64
+	if c.footprintBytes != 0 {
+		grownBytes = max(0, s.footprintBytes()-c.footprintBytes)
+	}
+	m.reclaimBlobs(grownBytes)
+	m.advanceCompaction(grownBytes)
+	c.footprintBytes = 0
+	if c.running || s.arena.HasDeferredBlobs() {
+		c.footprintBytes = s.footprintBytes()
+	}
+}
+
+// footprintBytes returns a number that grows by the memory that the state takes. It differs between replicas.
+func (s *state) footprintBytes() int64 {
+	return s.applications.MemoryBytes().Total + s.arena.UnusedBytes()
+}
+
+// reclaimBlobs hastens the reuse of the blobs that were freed during a snapshot, because no pass can start before.
+func (m *Machine) reclaimBlobs(grownBytes int64) {
+	arena := &stateOf(m).arena
+	for calls := grownBytes / bytesPerReclaim; calls > 0 && arena.HasDeferredBlobs(); calls-- {
+		m.applyLock.do(func() { arena.Reclaim(0) })
+	}
+}
+
+func (m *Machine) advanceCompaction(grownBytes int64) {
+	s := stateOf(m)
+	c := &s.compaction
 	thresholdBytes := minFragmentedBytes + s.arena.Bytes/fragmentedPart
 	if !c.running && !s.beginCompaction(thresholdBytes) {
 		return
 	}
 	slots := int64(s.sessions.recs.Len) + int64(s.users.recs.Len)
-	for visits := minVisitsPerEntry + slots*int64(entryBytes)/thresholdBytes; visits > 0 && c.running; {
+	for visits := minVisitsPerEntry + slots*grownBytes/thresholdBytes; visits > 0 && c.running; {
 		m.applyLock.do(func() {
 			for range visitsPerLock {
 				s.compactNextRecord()
@@ -74,8 +107,7 @@ func (s *state) compactNextRecord() {
 			relocateAll(&s.arena, s.users.mutable(c.lastUser).blobs()...)
 		}
 	default:
-		s.arena.EndCompaction()
-		*c = compaction{residueBytes: s.arena.FragmentedBytes()}
+		*c = compaction{residueBytes: s.arena.EndCompaction()}
 	}
 }
 

@@ -64,3 +64,95 @@ func TestCompaction_ChangesNoContent(t *testing.T) {
 		t.Error("the compacted state differs from the control")
 	}
 }
+
+const (
+	tinySessions  = 60_000 // a pass without writes takes 60 entries to get past these
+	largeSessions = 3000   // 49 MB, which follow them
+)
+
+// newShopWithLargeSessions returns an application with tinySessions and largeSessions.
+func newShopWithLargeSessions(t *testing.T) *shop {
+	t.Helper()
+	a := newShop(t, fsm.Options{})
+	a.fill(sessionsOfUsers(1), tinySessions)
+	a.applyEach(sessionsOfUsers(16_000), numbersFrom(tinySessions, largeSessions))
+	return a
+}
+
+func numbersFrom(first, count int) []int {
+	numbers := make([]int, count)
+	for i := range numbers {
+		numbers[i] = first + i
+	}
+	return numbers
+}
+
+// thinOut deletes the given sessions in one entry, except for one of each slab.
+func (a *shop) thinOut(numbers []int) {
+	var deletions []*fsmpb.Command
+	for _, n := range numbers {
+		if n%16 != 0 {
+			deletions = append(deletions, ofShop(operation("del", sessionKey(n+1)), n))
+		}
+	}
+	a.apply(deletions...)
+	a.entries = nil
+}
+
+// growByShortCommands stores 4 MB with each of count entries.
+func (a *shop) growByShortCommands(count int) {
+	a.t.Helper()
+	for n := range count {
+		a.doAll(fmt.Sprintf("setrange grown%d 3999999 x", n))
+	}
+}
+
+// Not parallel: it measures the heap.
+func TestCompaction_ReleasesDeletedSessionsBeforeTheirMemoryIsUsedAgain(t *testing.T) {
+	large := numbersFrom(tinySessions, largeSessions)
+	for name, remove := range map[string]func(*shop){
+		"at once": func(a *shop) { a.thinOut(large) },
+		"during a pass": func(a *shop) {
+			a.thinOut(large[:largeSessions/5])
+			a.thinOut(large[largeSessions/5:])
+			for range 100 {
+				a.apply()
+			}
+		},
+		"during a snapshot": func(a *shop) {
+			defer a.m.Snapshot().Release()
+			a.fill(sessionsOfUsers(1), tinySessions) // their old blobs are reclaimed first
+			a.thinOut(large)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newShopWithLargeSessions(t)
+			overhead := testutil.LiveHeapBytes() - a.m.MemoryBytes()
+			remove(a)
+			a.growByShortCommands(4)
+			if unused := testutil.LiveHeapBytes() - a.m.MemoryBytes() - overhead; unused > 12<<20 {
+				t.Errorf("the heap has %d unused bytes", unused)
+			}
+		})
+	}
+}
+
+// A snapshot suspends compaction, so the quota that a deletion has freed is not free memory.
+func TestSnapshot_IsCanceledWhenNewDataAndFragmentationTakeTheFreeMemory(t *testing.T) {
+	t.Parallel()
+	for _, isFragmented := range []bool{false, true} {
+		a := newShop(t, fsm.Options{})
+		large := numbersFrom(0, 2*largeSessions)
+		if isFragmented {
+			a.applyEach(sessionsOfUsers(16_000), large)
+			a.thinOut(large)
+		}
+		s := a.m.Snapshot()
+		a.must(reportMemory(384<<20, "")) // a budget of 112 MiB
+		a.growByShortCommands(10)
+		if isCanceled := s.Err() != nil; isCanceled != isFragmented {
+			t.Errorf("fragmented: %v; the snapshot has the error %v", isFragmented, s.Err())
+		}
+		s.Release()
+	}
+}

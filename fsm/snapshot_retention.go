@@ -15,7 +15,8 @@ import (
 // bounds that before each entry. See docs/adr/0100-memory-quotas-in-bytes.md.
 
 const (
-	// minRetentionBytes is what a snapshot may retain on any node.
+	// minRetentionBytes is what a snapshot may retain on any node. New data counts towards it, because a snapshot keeps
+	// fragmented memory from being released for that data.
 	minRetentionBytes = 16 << 20
 	// A paced snapshot may retain this part of its limit before it has written a record, because it sorts them first.
 	headStartPart = 4
@@ -179,7 +180,8 @@ func (m *Machine) boundRetention(elapsed time.Duration) {
 	freeBytes := s.budget.Bytes() - accounted + s.budget.SnapshotBytes()
 	for _, h := range s.holds {
 		retained := s.retainedBytes() - h.retainedFrom
-		limit := max(minRetentionBytes, freeBytes-h.fragmentedBytes-m.heapGaps.excessBytes)
+		minLimit := minRetentionBytes - max(0, accounted-h.stateBytes)
+		limit := max(minLimit, freeBytes-h.fragmentedBytes-m.heapGaps.excessBytes)
 		if m.heapBytes != nil && retained > limit/headStartPart {
 			retained = min(retained, max(0, m.heapBytes()-h.overheadBytes-accounted))
 		}

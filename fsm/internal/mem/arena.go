@@ -308,6 +308,9 @@ func (a *Arena) Reclaim(oldest uint64) {
 	}
 }
 
+// HasDeferredBlobs reports whether freed blobs await Reclaim.
+func (a *Arena) HasDeferredBlobs() bool { return len(a.deferred) > 0 }
+
 // Freeze returns an immutable view of the current blobs.
 func (a *Arena) Freeze() FrozenArena {
 	f := FrozenArena{large: slices.Clone(a.large)}

@@ -15,8 +15,7 @@ import (
 // FragmentedBytes returns how much memory a compaction would release.
 func (a *Arena) FragmentedBytes() (bytes int64) {
 	for class := range a.classes {
-		n := cellsPerSlab(class)
-		bytes += int64(a.classes[class].slots.surplusBlocks(uint16(n))) * int64(n) * int64(blobSizes[class])
+		bytes += int64(a.classes[class].slots.surplusBlocks(uint16(cellsPerSlab(class)))) * slabBytes(class)
 	}
 	return bytes
 }
@@ -28,7 +27,7 @@ func (a *Arena) UnusedBytes() int64 { return a.allocatedBytes - a.Bytes }
 // BeginCompaction starts a compaction. It returns false while a snapshot may read a blob or freed blobs await Reclaim.
 // It sorts the slabs that have free cells, and changes nothing that Get reads.
 func (a *Arena) BeginCompaction() bool {
-	if a.newest != 0 || len(a.deferred) > 0 {
+	if a.newest != 0 || a.HasDeferredBlobs() {
 		return false
 	}
 	for class := range a.classes {
@@ -52,12 +51,15 @@ func (a *Arena) Relocate(ref *Ref) bool {
 	return true
 }
 
-// EndCompaction ends or abandons a compaction.
-func (a *Arena) EndCompaction() {
+// EndCompaction ends or abandons a compaction. It returns the size of the chosen slabs that still hold a blob.
+func (a *Arena) EndCompaction() (keptBytes int64) {
 	for class := range a.classes {
-		a.classes[class].slots.endEvacuation()
+		keptBytes += int64(a.classes[class].slots.endEvacuation()) * slabBytes(class)
 	}
+	return keptBytes
 }
+
+func slabBytes(class int) int64 { return int64(cellsPerSlab(class)) * int64(blobSizes[class]) }
 
 // surplusBlocks returns how many blocks could be emptied by moving their records into the free slots of others.
 func (p *slotAllocator) surplusBlocks(length uint16) int {
@@ -95,11 +97,13 @@ func (p *slotAllocator) isEvacuating(block uint32) bool {
 	return int(block) < len(p.evacuating) && p.evacuating[block]
 }
 
-func (p *slotAllocator) endEvacuation() {
+func (p *slotAllocator) endEvacuation() (keptBlocks int) {
 	for block, evacuating := range p.evacuating {
 		if evacuating {
 			p.partial = append(p.partial, uint32(block))
+			keptBlocks++
 		}
 	}
 	p.evacuating = nil
+	return keptBlocks
 }
