@@ -54,6 +54,7 @@ func pressureCases() []pressureCase {
 		{name: "nested-values", connections: 12, prepare: nestedValues},
 		{name: "large-values", connections: 12, prepare: largeValues},
 		{name: "fragmentation", connections: 3, noControl: true, prepare: fragmentation},
+		{name: "session-fragmentation", connections: 1, noControl: true, prepare: sessionFragmentation},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "blocked-pops", connections: 9000, prepare: blockedPops},
@@ -326,6 +327,43 @@ func fragmentation(ctx context.Context, p *target) (callerFactory, error) {
 	}
 	err = conn.send(ctx, copies, 0)
 	return func(nth int) *caller { return redisCaller(p, nth, 1, request) }, err
+}
+
+// sessionFragmentation is fragmentation for the slabs of the sessions' arena. A compaction must first visit a million
+// small sessions, and the commands are far shorter than what they store.
+func sessionFragmentation(ctx context.Context, p *target) (callerFactory, error) {
+	const (
+		fill = `redis.call('SET', KEYS[1], ARGV[2])
+		for i = 1, 192 do redis.call('COPY', KEYS[1], KEYS[1] .. ARGV[1] .. 'x' .. i, 'DB', i % 16 == 0 and 2 or 1) end`
+		requestsPerClass = 80
+		classes          = 9 // of 1 KiB each, from 17 KiB downwards
+	)
+	value := make([]byte, 17_000)
+	_, _ = rand.Read(value) // never fails
+	original := visit{user: 2 * bystanderSessions}.expressKey()
+	request := func(n int) []byte {
+		if n%requestsPerClass == 0 {
+			return slices.Concat(encodeCommand("SELECT", 1), encodeCommand("FLUSHDB"))
+		}
+		shortened := string(value[n/requestsPerClass%classes<<10:])
+		return slices.Concat(encodeCommand("SELECT", 0), encodeCommand("EVAL", fill, 1, original, n, shortened))
+	}
+	if err := p.setQuota(ctx, 600<<20); err != nil {
+		return nil, err
+	}
+	return func(nth int) *caller { return redisCaller(p, nth, 2, request) }, fillTinySessions(ctx, p)
+}
+
+// fillTinySessions stores a million anonymous sessions.
+func fillTinySessions(ctx context.Context, p *target) error {
+	const perCommand = 100
+	return fillKeys(ctx, p, 1_000_000/perCommand, func(n int) []any {
+		args := []any{"MSET"}
+		for i := range perCommand {
+			args = append(args, fmt.Sprintf("sess:%016d", n*perCommand+i), `{"cookie":{"originalMaxAge":1}}`)
+		}
+		return args
+	})
 }
 
 // watchesWithManyKeys runs transactions that each watch 15 of a million tiny sets.
