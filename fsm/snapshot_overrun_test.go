@@ -150,3 +150,26 @@ func TestPauseApplication_EndsWithoutFurtherEntry(t *testing.T) {
 		}
 	})
 }
+
+// A deletion takes no memory. If it made entries wait, any small writer would be the main consumer.
+func TestPacedSnapshot_DeletionOnFragmentedNodePausesNoOtherApplication(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const gapBytes = 830 << 20 // they take all unused memory
+		a := newShop(t, fsm.Options{Now: time.Now, After: time.After, HeapGapBytes: func() int64 { return gapBytes }})
+		a.must(putApplication(application("blog", 1)))
+		a.must(reportMemory(1<<30, ""))
+		a.growByShortCommands(30)
+		beginHungSnapshot(t, a)
+		began := time.Now()
+		for n := range 10 {
+			a.key = 1
+			a.doAll(fmt.Sprintf("set small%d 1", n))
+			a.key = 0
+			a.doAll(fmt.Sprint("del grown", n))
+		}
+		if waited, got := time.Since(began), a.m.OverrunningApplication(); waited != 0 || got != "" {
+			t.Errorf("the entries waited for %v, and the cause is %q; want no wait and none", waited, got)
+		}
+	})
+}

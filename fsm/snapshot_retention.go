@@ -15,8 +15,7 @@ import (
 // bounds that before each entry. See docs/adr/0100-memory-quotas-in-bytes.md.
 
 const (
-	// minRetentionBytes is what a snapshot may retain on any node. New data counts towards it, because a snapshot keeps
-	// fragmented memory from being released for that data.
+	// minRetentionBytes is what a snapshot may retain on any node; see snapshotHold.minLimitBytes.
 	minRetentionBytes = 16 << 20
 	// A paced snapshot may retain this part of its limit before it has written a record, because it sorts them first.
 	headStartPart = 4
@@ -180,8 +179,7 @@ func (m *Machine) boundRetention(elapsed time.Duration) {
 	freeBytes := s.budget.Bytes() - accounted + s.budget.SnapshotBytes()
 	for _, h := range s.holds {
 		retained := s.retainedBytes() - h.retainedFrom
-		minLimit := minRetentionBytes - max(0, accounted-h.stateBytes)
-		limit := max(minLimit, freeBytes-h.fragmentedBytes-m.heapGaps.excessBytes)
+		limit := max(h.minLimitBytes(accounted), freeBytes-h.fragmentedBytes-m.heapGaps.excessBytes)
 		if m.heapBytes != nil && retained > limit/headStartPart {
 			retained = min(retained, max(0, m.heapBytes()-h.overheadBytes-accounted))
 		}
@@ -193,6 +191,17 @@ func (m *Machine) boundRetention(elapsed time.Duration) {
 		h.delay = max(0, h.delay-elapsed)
 		h.enforce(retentionUse{accountedBytes: accounted, retainedBytes: retained, limitBytes: limit})
 	}
+}
+
+// minLimitBytes returns the limit of a snapshot on a node without free memory. New data counts towards it, because the
+// snapshot keeps fragmented memory from being released for that data. Deleted data raises that of a paced one: it takes
+// no further memory, so no entry must wait for it.
+func (h *snapshotHold) minLimitBytes(accountedBytes int64) int64 {
+	grownBytes := accountedBytes - h.stateBytes
+	if !h.paced {
+		grownBytes = max(0, grownBytes)
+	}
+	return minRetentionBytes - grownBytes
 }
 
 // retainedBytes returns a number that grows by the memory that running snapshots retain. It differs between replicas.
