@@ -293,7 +293,7 @@ func compareNetworks(t *testing.T, got *fsm.Machine, want *model) {
 		address := netip.MustParseAddr(text)
 		raw := address.As16()
 		k, _ := countersOf(raw[:], 0)
-		if known := got.HasRecentLoginFrom(address); known != (want.networks[k.address] > want.clock) {
+		if _, known := got.LastUserOfNetwork(address); known != (want.networks[k.address] > want.clock) {
 			t.Fatalf("the network of %s is known: %v; want the contrary", text, known)
 		}
 	}

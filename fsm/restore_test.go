@@ -364,6 +364,7 @@ func forgeRecords(t *testing.T, data []byte) []forgery {
 		expiring(block.Idempotency, "digest", func(m *fsmpb.ExpiringRecord) { m.Digest = nil }),
 		expiring(block.Attempts, "number", func(m *fsmpb.ExpiringRecord) { m.Number = 0 }),
 		expiring(block.KnownNetworks, "key", func(m *fsmpb.ExpiringRecord) { m.Key = nil }),
+		expiring(block.KnownNetworks, "number", func(m *fsmpb.ExpiringRecord) { m.Number = 1 << 32 }),
 		expiring(block.UsedChallenges, "key", func(m *fsmpb.ExpiringRecord) { m.Key = nil }),
 		expiring(block.LogoutTokens, "expiry_ms", func(m *fsmpb.ExpiringRecord) { m.ExpiryMs = -1 }),
 		expiring(block.SetupLinks, "number", func(m *fsmpb.ExpiringRecord) { m.Number = 4 }),

@@ -18,9 +18,12 @@ func (m *Machine) CheckLoginThrottle(c *fsmpb.TakeAttempt, clockMS int64) *sessi
 	return withReadLock(m, func(s *state) *session.Error { return s.throttle.Check(c, clockMS) })
 }
 
-// HasRecentLoginFrom reports whether any user has recently logged in with a password from the network of address.
-func (m *Machine) HasRecentLoginFrom(address netip.Addr) bool {
-	return withReadLock(m, func(s *state) bool { return s.throttle.IsKnownNetwork(address) })
+// LastUserOfNetwork reports whether any user has recently logged in with a password from the network of address, and
+// returns an opaque id of the last one. Users can share an id; it is 0 for all while the throttle is off.
+func (m *Machine) LastUserOfNetwork(address netip.Addr) (user uint32, isKnown bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return stateOf(m).throttle.LastUser(address)
 }
 
 func (s *state) resetAttempts(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.Error {

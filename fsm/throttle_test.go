@@ -398,7 +398,7 @@ func TestThrottle_Unlock(t *testing.T) {
 
 func (l *log) wantKnown(address string, want bool) {
 	l.t.Helper()
-	if got := l.m.HasRecentLoginFrom(netip.MustParseAddr(address)); got != want {
+	if _, got := l.m.LastUserOfNetwork(netip.MustParseAddr(address)); got != want {
 		l.t.Errorf("the network of %s is known: %v, want %v", address, got, want)
 	}
 }
@@ -447,6 +447,28 @@ func TestKnownNetwork_RequiresPasswordLogin(t *testing.T) {
 	l.wantKnown("192.0.2.1", true)
 	if st := l.m.Stats(); st.KnownNetworks != 2 {
 		t.Errorf("%d networks are remembered, alone and with a user, want 2", st.KnownNetworks)
+	}
+}
+
+func TestKnownNetwork_RemembersItsLastUser(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	logIn := func(address string, userHash uint32) {
+		right := giveBack(l.must(try(address, userHash)).GetAttempt())
+		right.GetRefundAttempt().Correct = true
+		l.must(right)
+	}
+	logIn("192.0.2.1", 7)
+	logIn("198.51.100.1", 7)
+	logIn("203.0.113.1", 7)
+	logIn("203.0.113.1", 0)
+	l.must(try("198.51.100.1", 8)) // a wrong password
+	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
+	first, _ := l.m.LastUserOfNetwork(netip.MustParseAddr("192.0.2.1"))
+	same, _ := l.m.LastUserOfNetwork(netip.MustParseAddr("198.51.100.1"))
+	other, _ := l.m.LastUserOfNetwork(netip.MustParseAddr("203.0.113.1"))
+	if first != same || other == first || first == 0 || other == 0 {
+		t.Errorf("got the users %d, %d and %d; want the first two equal, and none 0", first, same, other)
 	}
 }
 

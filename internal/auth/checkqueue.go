@@ -38,10 +38,11 @@ const (
 //     From a known network, only unsuccessful attempts count, and a success resets them (CountSuccess). A flood from
 //     many subnets soon has the last tier to itself, so it locks out neither a user from another subnet nor that user's
 //     next attempts. Unknown networks of busy allocations have separate tiers.
-//  4. Within each tier, allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks
-//     within a subnet (address, /64), and the users within a network. No throttle limits correct passwords, so from the
-//     third on, one user's checks in a class share a single turn. Only two of a class run at a time, and three in
-//     all, or they would fill the slots and the Hasher's queue, which has no shares.
+//  4. Within each tier, the known networks with the same last user share a turn, because one account can make hundreds
+//     known. Then allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks within a
+//     subnet (address, /64), and the users within a network. No throttle limits correct passwords, so from the third
+//     on, one user's checks in a class share a single turn. Only two of a class run at a time, and three in all, or
+//     they would fill the slots and the Hasher's queue, which has no shares.
 //  5. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
 //  6. No check starts with less than a quarter of its time left. Under overload, all would otherwise start just before
@@ -74,6 +75,8 @@ type Caller struct {
 	// Known is true if any user has logged in from the caller's network before. It must not depend on the named user, or
 	// the response time would reveal which accounts exist.
 	Known bool
+	// LastUser identifies the user who last logged in from a Known network; 0 = any.
+	LastUser uint32
 }
 
 // origin is a user, and the subnet and service from which its password is checked.
@@ -96,6 +99,7 @@ type userAndClass struct {
 type waiter struct {
 	origin
 	known    bool
+	lastUser uint32
 	network  netip.Addr
 	item     *fairqueue.Item[any, *waiter] // nil unless it was queued
 	admitted chan bool                     // capacity 1: true = run, false = rejected
@@ -105,6 +109,7 @@ func newWaiter(c Caller) *waiter {
 	return &waiter{
 		origin:   originOf(c),
 		known:    c.Known,
+		lastUser: c.LastUser,
 		network:  clientnet.Network(c.Address),
 		admitted: make(chan bool, 1),
 	}
@@ -241,7 +246,7 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	w.item = q.waiting.Push(path, cost, w)
 }
 
-// repeatedNames takes the place of an allocation in the paths of users who have many pending checks.
+// repeatedNames takes the place of the last user in the paths of users who have many pending checks.
 type repeatedNames struct{}
 
 // maxSharesPerUser is how many pending checks of one user and class count towards their subnets, and how many can run.
@@ -263,10 +268,11 @@ func (q *PasswordCheckQueue) tierLocked(w *waiter) checkTier {
 }
 
 func (q *PasswordCheckQueue) pathLocked(w *waiter, tier checkTier) []any {
+	allocation := clientnet.Allocation(w.subnet)
 	if q.pending[w.userAndClass()] > maxSharesPerUser {
-		return []any{w.known, w.service, tier, repeatedNames{}, w.user, w.subnet, w.network}
+		return []any{w.known, w.service, tier, repeatedNames{}, w.user, allocation, w.subnet, w.network}
 	}
-	return []any{w.known, w.service, tier, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
+	return []any{w.known, w.service, tier, w.lastUser, allocation, w.subnet, w.network, w.user}
 }
 
 // rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.

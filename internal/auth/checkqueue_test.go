@@ -514,6 +514,26 @@ func TestCheckQueue_GuessesFromManySubnetsSpareRepeatedAttempts(t *testing.T) {
 	}
 }
 
+// No subnet of the flood has failed yet, so its tier is that of the other users.
+func TestCheckQueue_NetworksThatOneUserMadeKnownSpareOthersFromTheStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(1, 256)
+		ctx, stop := context.WithCancel(t.Context())
+		flood(ctx, queue, func(n int) auth.Caller {
+			return auth.Caller{User: fmt.Sprint("guess", n), Known: true, LastUser: 1}
+		}, time.Millisecond)
+		for i := range 200 {
+			ann := auth.Caller{Address: at("192.0.2.1"), User: "ann", Known: true, LastUser: 2}
+			if err := check(t.Context(), queue, ann); err != nil {
+				t.Errorf("login %d: %v", i, err)
+			}
+		}
+		stop()
+		time.Sleep(time.Second)
+	})
+}
+
 // The service names the addresses of its victims.
 func TestCheckQueue_FloodOfServiceSparesOtherLoginsFromItsSubnets(t *testing.T) {
 	t.Parallel()

@@ -8,16 +8,20 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
+// noUser is the value in Table.knownNetworks of a record without a last user.
+const noUser = 0
+
 // RememberLogin records that the password of a valid attempt was correct: its network becomes known, alone and with the
-// user. It does nothing if the address is unknown, or if the user has added too many networks.
+// user, who becomes its last user. It does nothing if the address is unknown, or if the user has added too many
+// networks.
 func (t *Table) RememberLogin(a *fsmpb.Attempt) {
 	keys := newAttemptKeys(a)
 	if !keys.hasAddress {
 		return
 	}
 	if t.isKnown(keys.user) || t.takeNewNetwork(keys.account) {
-		t.remember(keys.address)
-		t.remember(keys.user)
+		t.remember(keys.address, keys.user.user)
+		t.remember(keys.user, noUser)
 	}
 }
 
@@ -33,32 +37,36 @@ func (t *Table) takeNewNetwork(account key) bool {
 	if drainedMS > t.env.ClockMS+windowMS {
 		return false
 	}
-	t.keepUntil(account, drainedMS)
+	t.keepUntil(account, noUser, drainedMS)
 	return true
 }
 
 // RememberNetwork is RememberLogin for a login that took no attempt, because throttling is off.
 func (t *Table) RememberNetwork(address []byte) {
 	if len(address) != 0 {
-		t.remember(key{network: networkOf(address)})
+		t.remember(key{network: networkOf(address)}, noUser)
 	}
 }
 
-func (t *Table) remember(k key) {
-	t.keepUntil(k, t.env.ClockMS+contract.KnownNetworkLifetime.Milliseconds())
+func (t *Table) remember(k key, lastUser uint32) {
+	t.keepUntil(k, lastUser, t.env.ClockMS+contract.KnownNetworkLifetime.Milliseconds())
 }
 
-func (t *Table) keepUntil(k key, expiryMS int64) {
-	capacity := t.budget.Capacity(contract.MaxKnownNetworks)
-	t.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.withoutService().encode(), ExpiryMS: expiryMS}, capacity)
+func (t *Table) keepUntil(k key, lastUser uint32, expiryMS int64) {
+	entry := ttlmap.Entry[uint32]{Key: k.withoutService().encode(), ExpiryMS: expiryMS, Value: lastUser}
+	t.knownNetworks.Put(entry, t.budget.Capacity(contract.MaxKnownNetworks))
 }
 
-// IsKnownNetwork reports whether any user logged in with a password from the network of address within
-// contract.KnownNetworkLifetime. It ignores which user, so it cannot be used to enumerate users. It returns false for
-// an invalid address.
-func (t *Table) IsKnownNetwork(address netip.Addr) bool {
+// LastUser returns an opaque id of the user who last logged in with a password from the network of address, or 0 if
+// that login took no attempt. isKnown is false if there was none within contract.KnownNetworkLifetime, or if the
+// address is invalid. It takes no name, so it cannot be used to enumerate users.
+func (t *Table) LastUser(address netip.Addr) (user uint32, isKnown bool) {
 	encoded := address.As16()
-	return address.IsValid() && t.isKnown(key{network: networkOf(encoded[:])})
+	entry := t.knownNetworks.Get(key{network: networkOf(encoded[:])}.encode(), t.env.ClockMS)
+	if entry == nil || !address.IsValid() {
+		return noUser, false
+	}
+	return entry.Value, true
 }
 
 // isNewNetwork reports whether the counters of the subnet and the account apply to an attempt. They do not for a user

@@ -32,8 +32,8 @@ type Table struct {
 	counters *ttlmap.Map[uint64]
 	serial   uint64 // of the last attempt that a counter has counted
 	// knownNetworks has the client networks with a successful password login, alone and with the user. It also has the
-	// counters of takeNewNetwork.
-	knownNetworks *ttlmap.Map[struct{}]
+	// counters of takeNewNetwork. The value of a network alone is the key.user of its last login.
+	knownNetworks *ttlmap.Map[uint32]
 }
 
 // New returns an empty table.
@@ -43,7 +43,7 @@ func New(env *table.Env, b *budget.Table, statistics Statistics) *Table {
 		budget:        b,
 		statistics:    statistics,
 		counters:      table.NewMap[uint64](env, ttlmap.ByInsertion),
-		knownNetworks: table.NewMap[struct{}](env, ttlmap.ByInsertion),
+		knownNetworks: table.NewMap[uint32](env, ttlmap.ByInsertion),
 	}
 }
 
@@ -76,9 +76,12 @@ func (t *Table) Freeze(h *fsmpb.SnapshotHeader) []table.Section {
 	encodeCounter := func(e *ttlmap.Entry[uint64]) *fsmpb.ExpiringRecord {
 		return &fsmpb.ExpiringRecord{Key: e.Key[:], ExpiryMs: e.ExpiryMS, Number: e.Value}
 	}
+	encodeNetwork := func(e *ttlmap.Entry[uint32]) *fsmpb.ExpiringRecord {
+		return &fsmpb.ExpiringRecord{Key: e.Key[:], ExpiryMs: e.ExpiryMS, Number: uint64(e.Value)}
+	}
 	return []table.Section{
 		table.NewSection(block.Attempts, t.counters.Freeze(), encodeCounter),
-		table.FreezeSet(block.KnownNetworks, t.knownNetworks),
+		table.NewSection(block.KnownNetworks, t.knownNetworks.Freeze(), encodeNetwork),
 	}
 }
 
@@ -116,6 +119,9 @@ func (t *Table) restoreKnownNetwork(m *fsmpb.ExpiringRecord) *session.Error {
 	if k.service != 0 {
 		return session.Invalid("key", "names a service, although all share the known networks")
 	}
+	if m.Number != noUser && m.Number&^userHashMask != byUser {
+		return session.Invalid("number", "identifies no user")
+	}
 	bounds := table.Bounds{MaxLen: contract.MaxKnownNetworks, MaxTTL: contract.KnownNetworkLifetime}
-	return table.RestoreRecord(t.env, t.knownNetworks, bounds, m, struct{}{})
+	return table.RestoreRecord(t.env, t.knownNetworks, bounds, m, uint32(m.Number))
 }

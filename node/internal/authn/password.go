@@ -94,9 +94,8 @@ func (pw *Passwords) Check(ctx context.Context, c PasswordCheck) (PasswordResult
 
 func (pw *Passwords) checkInQueue(ctx context.Context, c PasswordCheck) (PasswordResult, error) {
 	queue := pw.queueFor(c)
-	caller := auth.Caller{
-		Address: c.Address, User: c.User, Service: c.Service, Known: pw.fsm.HasRecentLoginFrom(c.Address),
-	}
+	caller := auth.Caller{Address: c.Address, User: c.User, Service: c.Service}
+	caller.LastUser, caller.Known = pw.fsm.LastUserOfNetwork(c.Address)
 	if !queue.HasRunningCheck(caller) {
 		// a running check counts toward the throttle for now, but may yet succeed
 		if err := pw.throttle.check(ctx, c); err != nil {
