@@ -41,8 +41,8 @@ const (
 //  4. Within each tier, the known networks with the same last user share a turn, because one account can make hundreds
 //     known. Then allocations (IPv4 /16, IPv6 /32) take turns, as do their subnets (/24, /48), the networks within a
 //     subnet (address, /64), and the users within a network. No throttle limits correct passwords, so from the third
-//     on, one user's checks in a class share a single turn. Only two of a class run at a time, and three in all, or
-//     they would fill the slots and the Hasher's queue, which has no shares.
+//     on, one user's checks in a class share the turn of a single allocation. Only two of a class run at a time, and
+//     three in all, or they would fill the slots and the Hasher's queue, which has no shares.
 //  5. A caller from an unknown network that cannot expect its turn in time is rejected at once. When the queue is full,
 //     a new caller evicts a random waiter of the largest group.
 //  6. No check starts with less than a quarter of its time left. Under overload, all would otherwise start just before
@@ -246,7 +246,7 @@ func (q *PasswordCheckQueue) enqueue(ctx context.Context, w *waiter) {
 	w.item = q.waiting.Push(path, cost, w)
 }
 
-// repeatedNames takes the place of the last user in the paths of users who have many pending checks.
+// repeatedNames takes the place of an allocation in the paths of users who have many pending checks.
 type repeatedNames struct{}
 
 // maxSharesPerUser is how many pending checks of one user and class count towards their subnets, and how many can run.
@@ -268,11 +268,10 @@ func (q *PasswordCheckQueue) tierLocked(w *waiter) checkTier {
 }
 
 func (q *PasswordCheckQueue) pathLocked(w *waiter, tier checkTier) []any {
-	allocation := clientnet.Allocation(w.subnet)
 	if q.pending[w.userAndClass()] > maxSharesPerUser {
-		return []any{w.known, w.service, tier, repeatedNames{}, w.user, allocation, w.subnet, w.network}
+		return []any{w.known, w.service, tier, w.lastUser, repeatedNames{}, w.user, w.subnet, w.network}
 	}
-	return []any{w.known, w.service, tier, w.lastUser, allocation, w.subnet, w.network, w.user}
+	return []any{w.known, w.service, tier, w.lastUser, clientnet.Allocation(w.subnet), w.subnet, w.network, w.user}
 }
 
 // rejectLocked counts the attempt. Otherwise a flood that is mostly rejected would stay in the first tier.

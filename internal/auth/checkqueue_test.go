@@ -534,6 +534,28 @@ func TestCheckQueue_NetworksThatOneUserMadeKnownSpareOthersFromTheStart(t *testi
 	})
 }
 
+// The flood repeats many names, and that of its victim, whose check thus counts as a repetition, too.
+func TestCheckQueue_RepeatedNamesFromOneUsersNetworksSpareThatNameElsewhere(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewPasswordCheckQueue(1, 1024)
+		ctx, stop := context.WithCancel(t.Context())
+		for range 4 {
+			flood(ctx, queue, func(n int) auth.Caller {
+				return auth.Caller{User: fmt.Sprint("guess", n), Known: true, LastUser: 1}
+			}, time.Millisecond)
+		}
+		victim := auth.Caller{Address: at("192.0.2.1"), User: "guess199", Known: true, LastUser: 2}
+		for i := range 20 {
+			if err := check(t.Context(), queue, victim); err != nil {
+				t.Errorf("attempt %d: %v", i, err)
+			}
+		}
+		stop()
+		time.Sleep(time.Second)
+	})
+}
+
 // The service names the addresses of its victims.
 func TestCheckQueue_FloodOfServiceSparesOtherLoginsFromItsSubnets(t *testing.T) {
 	t.Parallel()
