@@ -345,7 +345,8 @@ func sessionFragmentation(ctx context.Context, p *target) (callerFactory, error)
 		if n%requestsPerClass == 0 {
 			return slices.Concat(encodeCommand("SELECT", 1), encodeCommand("FLUSHDB"))
 		}
-		shortened := string(value[n/requestsPerClass%classes<<10:])
+		class := n / requestsPerClass % classes
+		shortened := string(value[class*1024:])
 		return slices.Concat(encodeCommand("SELECT", 0), encodeCommand("EVAL", fill, 1, original, n, shortened))
 	}
 	if err := p.setQuota(ctx, 600<<20); err != nil {
