@@ -28,9 +28,9 @@ type compaction struct {
 	footprintBytes int64
 }
 
-// compact does the part of a compaction that the previous entry has to pay for: a pass ends before the entries during
-// it have taken as much new memory as starts the next. An entry's size is no measure of that, because a short command
-// can store megabytes. It pauses while a snapshot runs, which would retain every moved blob.
+// compact does the part of a compaction that the previous entry has to pay for: a pass ends once the entries during it
+// have taken as much new memory as starts the next. An entry's size is no measure of that, because a short command can
+// store megabytes. It pauses while a snapshot runs, which would retain every moved blob.
 func (m *Machine) compact() {
 	s := stateOf(m)
 	c := &s.compaction
