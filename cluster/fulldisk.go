@@ -32,6 +32,17 @@ func (c *Cluster) CheckDiskSpace() error {
 		c.cfg.Dir, space.Free>>20, space.Reserve>>20)
 }
 
+// CheckSpareSpace returns an error if the growth of another file on the data directory's disk could make it nearly
+// full. It fails well before CheckDiskSpace does, and never blocks.
+func (c *Cluster) CheckSpareSpace() error {
+	space := c.diskSpace.Load()
+	if space == nil || space.Free >= space.PeakReserve {
+		return nil
+	}
+	return fmt.Errorf("the disk has %d MiB free, and the data directory %s needs %d MiB of free space",
+		space.Free>>20, c.cfg.Dir, space.PeakReserve>>20)
+}
+
 // DiskBytes returns Config.DiskBytes or its default, or 0 if that is unknown. It never changes and never blocks.
 func (c *Cluster) DiskBytes() int64 { return c.store.DiskBytes() }
 

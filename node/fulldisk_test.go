@@ -3,10 +3,13 @@ package node_test
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -52,6 +55,33 @@ func TestFullDisk_SingleNodeServesReads(t *testing.T) {
 
 	free.Store(empty)
 	testutil.Eventually(t, "logins succeed again", logIn)
+}
+
+// An audit file beside the data directory stops growing before it can make the disk nearly full. Its lines wait.
+func TestFullDisk_AuditFileLeavesSpaceForLogins(t *testing.T) {
+	t.Parallel()
+	const scarce, ample = 250 << 20, 1 << 30
+	var free atomic.Uint64
+	free.Store(scarce)
+	var file string
+	registry := prometheus.NewRegistry()
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		config.Cluster.Faults.FreeBytes, config.Registerer = free.Load, registry
+		config.Audit.File = filepath.Join(config.Cluster.Dir, "audit.log")
+		file = config.Audit.File
+	})
+	if _, err := c.nodes[0].Login(t.Context(), operator, session.Login{User: "ada", Trusted: true}); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Eventually(t, "a failed write to the audit file", func() bool {
+		return series(t, registry, "hydrastore_audit_write_failures_total", "") > 0
+	})
+	if lines := auditLines(t, file); len(lines) > 0 {
+		t.Errorf("the audit file has %d lines, want none", len(lines))
+	}
+
+	free.Store(ample)
+	awaitAudit(t, file, "the login", func(l auditLine) bool { return l.Event == "login" && l.User == "ada" })
 }
 
 // A full disk accepts a pipelined DEL and the SET with which Passport begins a logout, but no other SET.

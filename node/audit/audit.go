@@ -48,6 +48,9 @@ type Config struct {
 	Node           string    // this node's name, for gap lines
 	Output         io.Writer // replaces standard output in tests
 	Logger         *slog.Logger
+	// CheckSpace returns an error while the output must not grow. Lines then wait as they do for a full disk. It must not
+	// block. Default: no check.
+	CheckSpace func() error
 }
 
 // DefaultQueueLines is the default of Config.QueueLines.
@@ -153,10 +156,11 @@ func (l *Log) RecordSnapshotRestore(index uint64, at EntryTime) {
 
 // Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an
 // unwritable audit log must not block log compaction. The lines then stay in memory; if the node restarts before
-// writing them, a "gap" line reports the loss. Further calls give up sooner, until the output recovers.
+// writing them, a "gap" line reports the loss. Further calls give up sooner, until the output recovers. So does a call
+// while Config.CheckSpace fails, because the log then has little space to grow.
 func (l *Log) Flush(index uint64) error {
 	timeout := flushTimeout
-	if l.stalled.Load() {
+	if l.stalled.Load() || l.config.checkSpace() != nil {
 		timeout = stalledFlushTimeout
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
@@ -190,6 +194,13 @@ func (l *Log) Close(ctx context.Context) error {
 		return fmt.Errorf("write the rest of the audit log: %w", err)
 	}
 	return nil
+}
+
+func (c Config) checkSpace() error {
+	if c.CheckSpace == nil {
+		return nil
+	}
+	return c.CheckSpace()
 }
 
 // stdout returns standard output, or a test's replacement.

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -434,6 +435,30 @@ func TestFlush_WaitsLongOnlyOncePerStall(t *testing.T) {
 			output.set(false)
 			synctest.Wait()
 		}
+	})
+}
+
+func TestLog_WaitsForSpaceWithoutDelayingSnapshots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var hasSpace atomic.Bool
+		c := testConfig(t.TempDir())
+		c.CheckSpace = func() error {
+			if !hasSpace.Load() {
+				return errors.New("no space")
+			}
+			return nil
+		}
+		auditLog := open(t, c)
+		auditLog.RecordAppliedEntry(1, at(start), events(1, 2))
+		began := time.Now()
+		if err := auditLog.Flush(1); err == nil || time.Since(began) != 250*time.Millisecond {
+			t.Errorf("Flush: got %v after %v, want an error after 250ms", err, time.Since(began))
+		}
+		wantPositions(t, linesOf(t, readFile(t, c.File)), nil)
+		hasSpace.Store(true)
+		closeLog(t, auditLog)
+		wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{1, 0}, {1, 1}})
 	})
 }
 

@@ -174,6 +174,9 @@ const writeChunkBytes = 64 << 10
 
 // write writes and consumes text, so that a retry does not repeat a partial write.
 func (l *Log) write(text *bytes.Buffer) error {
+	if err := l.config.checkSpace(); err != nil {
+		return err
+	}
 	n, err := l.sink.Write(text.Bytes())
 	text.Next(n)
 	return err

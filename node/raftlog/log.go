@@ -218,5 +218,8 @@ func (l *Log) PeerAddress() string { return l.cluster.PeerAddress() }
 // DiskBytes returns the size of this node's disk, or 0 if it is unknown. It never changes.
 func (l *Log) DiskBytes() int64 { return l.cluster.DiskBytes() }
 
+// CheckSpareSpace is cluster.Cluster.CheckSpareSpace.
+func (l *Log) CheckSpareSpace() error { return l.cluster.CheckSpareSpace() }
+
 // Term returns Raft's current term; 0 before the cluster was bootstrapped.
 func (l *Log) Term() uint64 { return l.cluster.Term() }

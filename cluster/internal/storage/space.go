@@ -27,6 +27,9 @@ type Space struct {
 	// Reserve is the free space that a node needs to keep appending and compacting: 128 MiB, space for the next snapshots
 	// and, with LogStoreWAL, two segments.
 	Reserve uint64
+	// PeakReserve is what Reserve will be when the next snapshot is due, if the log causes it, plus 128 MiB for the growth
+	// of the log's file. Other files that leave this much free do not make the disk nearly full. It exceeds Reserve.
+	PeakReserve uint64
 }
 
 // IsNearlyFull reports whether the disk has less than its reserve.
@@ -38,6 +41,7 @@ type spaceMeter struct {
 	diskBytes    uint64 // see Storage.DiskBytes
 	reserveBytes uint64 // without the part for a snapshot
 	floorBytes   uint64 // what a snapshot must leave free
+	triggerBytes int64  // Config.SnapshotBytes
 
 	newestBytes     atomic.Int64 // size of the newest snapshot
 	unfinishedBytes atomic.Int64 // of the snapshots that are being written
@@ -62,7 +66,7 @@ func (c Config) measureDiskBytes() uint64 {
 func newSpaceMeter(cfg Config) *spaceMeter {
 	m := &spaceMeter{
 		freeBytes: cfg.measureFreeBytes, diskBytes: cfg.measureDiskBytes(),
-		reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes,
+		reserveBytes: logReserveBytes, floorBytes: snapshotFloorBytes, triggerBytes: int64(cfg.SnapshotBytes),
 	}
 	if cfg.LogStore == LogStoreWAL {
 		// Space is allocated and freed by segments. One may take the disk into the reserve, and the next may be due during a
@@ -79,11 +83,17 @@ func newSpaceMeter(cfg Config) *spaceMeter {
 // uses the space that was reserved for it.
 func (m *spaceMeter) measure(since logGrowth) (Space, bool) {
 	growth := max(int64(since.bytes), since.stateBytes)
-	forSnapshot := max(0, m.newestBytes.Load()+2*growth-m.unfinishedBytes.Load())
+	peakGrowth := max(growth, m.triggerBytes, m.newestBytes.Load()) // see SnapshotTrigger.ShouldSnapshot
 	free, known := m.freeBytes()
-	space := Space{Free: free, Reserve: m.reserveBytes + uint64(forSnapshot)}
+	space := Space{Free: free, Reserve: m.reserveAfter(growth), PeakReserve: m.reserveAfter(peakGrowth) + logReserveBytes}
 	m.nearlyFull.Store(known && space.IsNearlyFull())
 	return space, known
+}
+
+// reserveAfter returns Space.Reserve for a growth since the newest snapshot.
+func (m *spaceMeter) reserveAfter(growthBytes int64) uint64 {
+	forSnapshot := max(0, m.newestBytes.Load()+2*growthBytes-m.unfinishedBytes.Load())
+	return m.reserveBytes + uint64(forSnapshot)
 }
 
 // checkSpaceForSnapshot returns ErrNoSpaceForSnapshot unless a snapshot may grow by the given number of bytes.

@@ -76,6 +76,23 @@ func TestSpace_ReservesLogSegmentAndSnapshot(t *testing.T) {
 	})
 }
 
+func TestSpace_PeakReserveCoversGrowthUntilNextSnapshot(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, storage.LogStoreBoltDB)
+	cfg.SnapshotBytes = 700
+	s, _ := openWithFreeBytes(t, cfg)
+	snapshot(t, s, 5, 1)
+	first, _ := s.MeasureSpace()
+	last := first
+	for index := uint64(6); !s.SnapshotTrigger().ShouldSnapshot(); index++ {
+		store(t, s, entries(index, index, 1))
+		last, _ = s.MeasureSpace()
+	}
+	if want := last.Reserve + 128<<20; first.PeakReserve != want || last.Reserve <= first.Reserve {
+		t.Errorf("after a snapshot: %+v, want a peak reserve of %d; before the next: %+v", first, want, last)
+	}
+}
+
 func TestSpace_SnapshotLeavesSpaceForLog(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
