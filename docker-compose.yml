@@ -6,6 +6,11 @@
 #
 # In production, run each node on its own machine. Three replicas on one disk do not survive a disk failure.
 
+# Any client can cause log lines. Docker's default driver keeps them all, on the disk that also holds the volumes.
+x-logging: &logging
+  driver: local
+  options: {max-size: 20m, max-file: "5"}
+
 x-node: &node
   image: hydrastore
   pull_policy: never
@@ -15,6 +20,7 @@ x-node: &node
   read_only: true # a node writes to its volume only
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
+  logging: *logging
 
 x-environment: &environment
   HYDRASTORE_ADMIN_PASSWORD: ${HYDRASTORE_ADMIN_PASSWORD:?start it with "make up"}
@@ -57,6 +63,7 @@ services:
   haproxy:
     image: haproxy:2.6
     restart: unless-stopped
+    logging: *logging
     stop_signal: SIGUSR1 # HAProxy finishes in-flight requests
     sysctls: {net.ipv4.tcp_tw_reuse: 1} # see deploy/haproxy.cfg
     environment:

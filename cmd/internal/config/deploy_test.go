@@ -76,6 +76,24 @@ func TestDeploy_ComposeFileIsValid(t *testing.T) {
 	}
 }
 
+// The containers' logs share a disk with the nodes' volumes.
+func TestDeploy_ComposeLimitsLogs(t *testing.T) {
+	t.Parallel()
+	var compose struct {
+		Services map[string]struct {
+			Logging struct{ Options map[string]string }
+		}
+	}
+	if err := yaml.Unmarshal(readFile(t, "docker-compose.yml"), &compose); err != nil || len(compose.Services) == 0 {
+		t.Fatalf("got %d services and %v", len(compose.Services), err)
+	}
+	for name, service := range compose.Services {
+		if service.Logging.Options["max-size"] == "" {
+			t.Errorf("the log of %s has no max-size", name)
+		}
+	}
+}
+
 // A renamed setting must also be renamed in the deployment files.
 func TestDeploy_VariablesExist(t *testing.T) {
 	t.Parallel()
