@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/socketbudget"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -63,6 +64,8 @@ type Config struct {
 	// evicted first; then new bodies get 503. The process needs up to three times as much memory. The operator socket has
 	// a separate budget of the same size. Requests of up to 16 KiB do not count. Default 64 MiB.
 	MaxHeldBytes int64
+	// SocketBudget bounds the kernel's memory for the connections. Default: no such limit.
+	SocketBudget *socketbudget.Budget
 	// MaxHeaderBytes limits the request line and headers; larger requests get 431 and the connection is closed. Default 16
 	// KiB, to which net/http adds 4 KiB.
 	MaxHeaderBytes int

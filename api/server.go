@@ -76,7 +76,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrustedProxy,
 		StalledWrite: stalledWrite, SlowRequest: slowRequest, IdleBytes: idleBytes, TLS: s.tls != nil, PaceInput: true,
-		BoundOutput: true, Authenticated: s.authenticated,
+		BoundOutput: true, Buffers: s.config.SocketBudget, Authenticated: s.authenticated,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -134,7 +134,7 @@ func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer,
 func (s *Server) ServeAdmin(l net.Listener) error {
 	limiter := connlimit.New(connlimit.Limits{
 		Total: maxOperatorConnections, StalledWrite: stalledWrite, IdleBytes: idleBytes, TLS: s.tls != nil, PaceInput: true,
-		BoundOutput: true, Authenticated: s.authenticated,
+		BoundOutput: true, Buffers: s.config.SocketBudget, Authenticated: s.authenticated,
 	})
 	return s.serveTCP(s.adminServer, limiter, l)
 }

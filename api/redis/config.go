@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/socketbudget"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
@@ -58,6 +59,8 @@ type Config struct {
 	// and otherwise 0. An application whose connections can retain half of that then loses the largest ones.
 	// Default nil = never.
 	HeapGapBytes func() int64
+	// SocketBudget bounds the kernel's memory for the connections. Default: no such limit.
+	SocketBudget *socketbudget.Budget
 
 	// Logger receives warnings and errors. Default slog.Default().
 	Logger *slog.Logger

@@ -74,6 +74,7 @@ func New(config Config, service Service) (*Server, error) {
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
 		MinAge: timeToAuthenticate, TLS: s.tls != nil, BoundOutput: true,
+		ReceiveBufferBytes: receiveBufferBytes, Buffers: s.config.SocketBudget,
 		PaceInput: s.tls != nil, // plain input costs only its parsing, which has turns of its own
 	})
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")
@@ -90,6 +91,10 @@ func New(config Config, service Service) (*Server, error) {
 // timeToAuthenticate is how long a new connection cannot be evicted. With the fewest slots for connections before AUTH,
 // a node still admits 512 of them a second.
 const timeToAuthenticate = 500 * time.Millisecond
+
+// receiveBufferBytes makes a client with a long pipeline wait for the node. With the up to 32 MiB that Linux would give
+// each connection, a few such clients would exceed Config.SocketBudget.
+const receiveBufferBytes = 128 << 10
 
 // maxBacklog is how many accepted connections may wait at a full port. It is the default listen backlog of Linux. With
 // much less, a small flood would close other connections from its address or subnet, instead of delaying them.

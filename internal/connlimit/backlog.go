@@ -73,14 +73,19 @@ func (b *Backlog) Push(raw net.Conn) {
 		b.rejectWaitingLocked(b.waiting.Victim(path, connectionCost, rand.IntN))
 	}
 	item := b.waiting.Push(path, connectionCost, acceptedConn{Conn: raw, client: path[0], at: time.Now()})
+	lim.limits.Buffers.Add(budgetedItem{b, item})
 	if b.closed {
 		b.rejectWaitingLocked(item)
 	}
 	b.changed.Broadcast()
 }
 
+// rejectWaitingLocked does nothing if item no longer waits.
 func (b *Backlog) rejectWaitingLocked(item *fairqueue.Item[string, acceptedConn]) {
-	b.waiting.Remove(item)
+	if wasWaiting := b.waiting.Remove(item); !wasWaiting {
+		return
+	}
+	b.limiter.limits.Buffers.Remove(budgetedItem{b, item})
 	b.limiter.reject(item.Value.Conn)
 }
 
@@ -124,6 +129,7 @@ func (b *Backlog) next() (acceptedConn, bool) {
 		item := b.waiting.NextInGroup(func(client string) bool { return !b.paced[client] })
 		if item != nil {
 			b.waiting.Serve(item)
+			b.limiter.limits.Buffers.Remove(budgetedItem{b, item})
 			return item.Value, true
 		}
 		b.changed.Wait()

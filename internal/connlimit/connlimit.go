@@ -2,8 +2,8 @@
 //
 // A connection is either in use or idle. When a limit is reached, a new connection evicts one of those that have been
 // idle longest. A connection in use counts as idle while the server waits for its client, or once its request is slow.
-// Pinned connections are never evicted. If requests take most of a full port, the client with the most gives way
-// instead, also behind a trusted proxy. A client is a subnet with a recent valid key, or the other subnets of an
+// Pinned connections are never evicted for that. If requests take most of a full port, the client with the most gives
+// way instead, also behind a trusted proxy. A client is a subnet with a recent valid key, or the other subnets of an
 // allocation together.
 //
 // The processors are shared, too: TLS handshakes, long headers, long input and pipelined requests take turns by subnet,
@@ -23,6 +23,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/socket"
+	"github.com/hydrastore/hydrastore/internal/socketbudget"
 )
 
 // Limits configures a Limiter.
@@ -54,6 +55,11 @@ type Limits struct {
 	// BoundOutput limits the unsent output that the kernel holds for each connection, also after Close. It has an effect
 	// only on Linux.
 	BoundOutput bool
+	// ReceiveBufferBytes is SO_RCVBUF of each connection, which Linux doubles. 0 lets the kernel enlarge the buffer of a
+	// fast client, up to net.ipv4.tcp_rmem.
+	ReceiveBufferBytes int
+	// Buffers tracks the connections, and can evict any of them, even a pinned one. nil means no such limit.
+	Buffers *socketbudget.Budget
 	// Authenticated holds the subnets whose turns are shared by principal. A server that authenticates each request adds
 	// to it. nil means a record of the Limiter's own, to which Conn.MarkAuthenticated adds.
 	Authenticated *fairqueue.AuthenticatedSubnets
@@ -182,7 +188,7 @@ type Conn struct {
 
 	once     sync.Once // of Close, which sets the following fields
 	closeErr error
-	unsent   *socket.Unsent // nil unless the connection lingers
+	unsent   atomic.Pointer[socket.Unsent] // nil unless the connection lingers
 }
 
 // admitRetryDelay is how often Add looks for room while it waits.
@@ -203,6 +209,7 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	if lim.limits.BoundOutput {
 		socket.LimitUnsent(raw, maxUnsentBytes)
 	}
+	lim.limitReceiveBuffer(raw)
 	if lim.limits.TLS {
 		lim.recentConnections.add(key.subnet)
 	}
@@ -288,6 +295,7 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 	lim.open.Add(1)
 	c.client = lim.clientOf(*c.key.Load())
 	lim.shares.clients.add(c.client, 1)
+	lim.limits.Buffers.Add(budgetedConn{c})
 	c.removed = false
 	c.added = time.Now()
 	lim.enlistLocked(c)
@@ -363,6 +371,7 @@ func (lim *Limiter) removeLocked(c *Conn) {
 	}
 	lim.delistLocked(c)
 	lim.forwarded.remove(c)
+	lim.limits.Buffers.Remove(budgetedConn{c})
 	c.removed = true
 	lim.open.Add(-1)
 	lim.shares.clients.add(c.client, -1)
@@ -429,9 +438,9 @@ func (c *Conn) MarkAuthenticated(principal string) {
 	c.limiter.limits.Authenticated.Add(c.key.Load().subnet, fairqueue.Principal{Name: principal})
 }
 
-// Pin exempts the connection from eviction and from Limits.PerSubnet. The caller must limit pinned connections itself,
-// to fewer than Limits.Total. The connection shares its turns with the others of owner, instead of its subnet's.
-// Pin also calls MarkAuthenticated.
+// Pin exempts the connection from Limits.PerSubnet, and from eviction except by Limits.Buffers. The caller must limit
+// pinned connections itself, to fewer than Limits.Total. The connection shares its turns with the others of owner,
+// instead of its subnet's. Pin also calls MarkAuthenticated.
 func (c *Conn) Pin(owner string) {
 	c.MarkAuthenticated(owner)
 	c.flow.Store(new("owner " + owner))

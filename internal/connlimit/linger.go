@@ -23,9 +23,9 @@ const (
 func (c *Conn) Close() error {
 	c.once.Do(func() {
 		if c.limiter.limits.BoundOutput {
-			c.unsent = socket.RetainUnsent(c.Conn)
+			c.unsent.Store(socket.RetainUnsent(c.Conn))
 		}
-		if c.unsent == nil {
+		if c.unsent.Load() == nil {
 			c.remove()
 		} else {
 			c.Unpin()
@@ -41,19 +41,20 @@ func (c *Conn) Close() error {
 
 // linger removes a closed connection once its output is sent, or at end. It does not block.
 func (c *Conn) linger(end time.Time) {
-	if c.unsent.Pending() && time.Now().Before(end) {
+	unsent := c.unsent.Load()
+	if unsent.Pending() && time.Now().Before(end) {
 		time.AfterFunc(lingerPoll, func() { c.linger(end) })
 		return
 	}
-	c.unsent.Close()
+	unsent.Close()
 	c.remove()
 }
 
 // abort closes an evicted connection, and discards its unsent output.
 func (c *Conn) abort() {
 	_ = c.Close()
-	if c.unsent != nil {
-		c.unsent.Close()
+	if unsent := c.unsent.Load(); unsent != nil {
+		unsent.Close()
 	}
 }
 

@@ -4,7 +4,7 @@
 // time. That costs more than a short read. A call on a non-blocking socket returns within microseconds and needs none
 // of it.
 //
-// The package also bounds the output that the kernel holds for a connection.
+// The package also measures the memory that the kernel holds for a connection, and bounds its unsent output.
 package socket
 
 import "net"

@@ -16,3 +16,17 @@ func TestMemory_ScalesAuditQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestMemory_SocketBudgetFollowsUnusedMemory(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ usedMiB, physicalMiB, wantMiB int64 }{
+		{usedMiB: 224, physicalMiB: 16_384, wantMiB: 400},
+		{usedMiB: 1000, physicalMiB: 16_384, wantMiB: 64},
+		{usedMiB: 2000, physicalMiB: 16_384, wantMiB: 64},
+		{usedMiB: 224, physicalMiB: 2048, wantMiB: 128},
+	} {
+		if got := nodeMemoryBytes(1<<30).maxSocketBytes(c.usedMiB<<20, c.physicalMiB<<20); got != c.wantMiB<<20 {
+			t.Errorf("%+v: got %d MiB", c, got>>20)
+		}
+	}
+}

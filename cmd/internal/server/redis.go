@@ -39,6 +39,7 @@ func (s *Server) createRedisServers(o Options, registry *prometheus.Registry) (e
 	c.Logger = o.Logger.With("node", s.node.NodeID())
 	c.Registerer = registry
 	c.HeapGapBytes = s.node.CriticalHeapGapBytes
+	c.SocketBudget = s.sockets
 	s.memory.applyRedisLimits(&c)
 	if s.redis, err = redis.New(c, s.node); err != nil || o.Config.Protocols.SentinelListen == "" {
 		return err
@@ -56,6 +57,7 @@ func (s *Server) sentinelConfig(settings config.Config, r redis.Config) sentinel
 	c.Registerer = r.Registerer
 	c.Connections.Total = min(p.SentinelMaxConnections, r.MaxConnections)
 	c.Connections.PerSubnet = r.MaxConnectionsPerNetwork
+	c.Connections.Buffers = r.SocketBudget
 	// 3 s by default: longer than an election, and short enough that a connection closes with its first timeout error.
 	c.MaxStaleness = settings.RequestTimeout * 3 / 5
 	c.CloseRedisConnections = s.redis.CloseConnections

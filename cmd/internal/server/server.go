@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/socketbudget"
 	"github.com/hydrastore/hydrastore/internal/volume"
 	"github.com/hydrastore/hydrastore/node"
 )
@@ -47,13 +48,14 @@ type Server struct {
 	address  string
 	log      *slog.Logger
 	memory   nodeMemoryBytes
+	sockets  *socketbudget.Budget
 	drain    time.Duration
 	fatal    func(error)
 	failed   sync.Once
 	serving  sync.WaitGroup
 	shutdown sync.Once
 	stopped  error
-	unwatch  context.CancelFunc // stops warnOnPolicyDrift and the work of providers
+	unwatch  context.CancelFunc // stops warnOnPolicyDrift, sockets and the work of providers
 
 	providers   *idp.Providers
 	revalidated chan struct{} // closed when providers.Run has returned
@@ -69,6 +71,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // lower layers add the node ID
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
 	s.memory = nodeMemoryBytes(o.Config.MemoryLimit())
+	s.sockets = s.memory.newSocketBudget(o.Logger)
 	for _, w := range o.Config.Warnings {
 		o.Logger.Warn(w.String())
 	}
@@ -126,7 +129,8 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		volume.Collector(newCertificateCollector(o.Config)), newDroppedLogLinesCounter(o.DroppedLogLines))
+		volume.Collector(newCertificateCollector(o.Config)), newDroppedLogLinesCounter(o.DroppedLogLines),
+		newSocketEvictionsCounter(s.sockets))
 	if s.node, err = s.openNode(ctx, o, registry); err != nil {
 		return nil, err
 	}
@@ -183,6 +187,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		defer close(s.revalidated)
 		s.providers.Run(watching, s.node)
 	})
+	s.serving.Go(func() { s.sockets.Run(watching) })
 	s.serving.Go(func() { s.warnOnPolicyDrift(watching, o.Config.ConfiguredPolicies()) })
 	warnIfStorageUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
@@ -223,6 +228,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 		c.SiteKeys = o.Config.API.Pages.SiteKeys
 		c.ForbiddenPage = pages.ForbiddenPath(o.Config.API.Pages.Prefix)
 	}
+	c.SocketBudget = s.sockets
 	s.memory.applyAPILimits(&c)
 	s.setAdvertisedRedisAddress(o, &c)
 	c.DisabledPaths = disabledPaths(o.Config)

@@ -1,0 +1,160 @@
+// Package socketbudget bounds the memory that the kernel holds for the connections of a node's clients.
+//
+// A client can fill the receive buffer of each connection that the server does not read. That memory is outside Go's
+// heap, but counts towards the limit of a container, and towards the kernel's limit for all TCP connections of the
+// machine. A Budget measures it, and evicts connections of the client that holds the most
+// (docs/adr/0201-socket-buffers.md).
+package socketbudget
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/loglimit"
+	"github.com/hydrastore/hydrastore/internal/socket"
+)
+
+const (
+	// checkInterval lets a link of 10 Gbit/s deliver about 30 MiB between two checks.
+	checkInterval = 25 * time.Millisecond
+	// pausePerConn prolongs the interval after a measurement. That takes about a microsecond for each connection, and thus
+	// at most a twentieth of a processor.
+	pausePerConn = 20 * time.Microsecond
+)
+
+// Conn is a connection that a Budget tracks. It must be comparable. The Budget calls its methods on its own goroutine
+// and without a lock, possibly after Remove. They must not block.
+type Conn interface {
+	// BufferedBytes returns the memory that the kernel holds for the connection, or 0 once it has none.
+	BufferedBytes() int64
+	// Owner names the client whose connections count together. It appears in the log.
+	Owner() string
+	// Evict closes the connection, and discards its buffers.
+	Evict()
+}
+
+// Budget is shared by the ports of a node. It is safe for concurrent use. Add and Remove do nothing for a nil Budget.
+type Budget struct {
+	maxBytes func() int64
+	logger   *slog.Logger
+	logLimit loglimit.Limiter
+	evicted  atomic.Uint64
+
+	mu    sync.Mutex
+	conns map[Conn]struct{}
+}
+
+// New returns a Budget without connections. maxBytes returns the current limit for all of them together.
+func New(maxBytes func() int64, logger *slog.Logger) *Budget {
+	return &Budget{maxBytes: maxBytes, logger: logger, conns: map[Conn]struct{}{}}
+}
+
+// Add tracks c until Remove.
+func (b *Budget) Add(c Conn) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.conns[c] = struct{}{}
+}
+
+// Remove stops tracking c.
+func (b *Budget) Remove(c Conn) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.conns, c)
+}
+
+// Evicted returns the number of connections that the Budget has evicted.
+func (b *Budget) Evicted() uint64 { return b.evicted.Load() }
+
+// Run calls Enforce until ctx is done. It skips that while all TCP connections of the machine together fit the limit.
+func (b *Budget) Run(ctx context.Context) {
+	timer := time.NewTimer(checkInterval)
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+		measured := 0
+		if total, known := socket.TotalBufferedBytes(); !known || total > b.maxBytes() {
+			measured = b.Enforce()
+		}
+		timer.Reset(max(checkInterval, time.Duration(measured)*pausePerConn))
+	}
+}
+
+// Enforce measures all connections, and returns their number. While they exceed the limit, it evicts the largest
+// connection of the owner that holds the most.
+func (b *Budget) Enforce() (measured int) {
+	conns := b.tracked()
+	holders, totalBytes := measure(conns)
+	maxBytes := b.maxBytes()
+	if totalBytes <= maxBytes {
+		return len(conns)
+	}
+	sortForEviction(holders)
+	b.logLimit.Log(b.logger, slog.LevelWarn, "evicted",
+		"closing connections whose unread input and output take too much of the kernel's memory",
+		"client", holders[0].owner, "client_bytes", holders[0].ownerBytes, "bytes", totalBytes, "max_bytes", maxBytes)
+	for _, h := range holders {
+		if totalBytes <= maxBytes {
+			break
+		}
+		b.evicted.Add(1)
+		h.conn.Evict()
+		totalBytes -= h.bytes
+	}
+	return len(conns)
+}
+
+func (b *Budget) tracked() []Conn {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.AppendSeq(make([]Conn, 0, len(b.conns)), maps.Keys(b.conns))
+}
+
+// holder is a connection for which the kernel holds memory.
+type holder struct {
+	conn  Conn
+	bytes int64
+
+	// Set by sortForEviction.
+	owner      string
+	ownerBytes int64 // what the owner still holds once its larger connections are evicted
+}
+
+func measure(conns []Conn) (holders []holder, totalBytes int64) {
+	for _, c := range conns {
+		if bytes := c.BufferedBytes(); bytes > 0 {
+			holders = append(holders, holder{conn: c, bytes: bytes})
+			totalBytes += bytes
+		}
+	}
+	return holders, totalBytes
+}
+
+// sortForEviction puts the holders into the order of Enforce.
+func sortForEviction(holders []holder) {
+	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(a.bytes, b.bytes) })
+	byOwner := map[string]int64{}
+	for i := range holders {
+		h := &holders[i]
+		h.owner = h.conn.Owner()
+		byOwner[h.owner] += h.bytes
+		h.ownerBytes = byOwner[h.owner]
+	}
+	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(b.ownerBytes, a.ownerBytes) })
+}

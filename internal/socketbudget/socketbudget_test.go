@@ -1,0 +1,78 @@
+package socketbudget_test
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/socketbudget"
+)
+
+type conn struct {
+	owner   string
+	bytes   int64
+	evicted bool
+}
+
+func (c *conn) BufferedBytes() int64 { return c.bytes }
+func (c *conn) Owner() string        { return c.owner }
+func (c *conn) Evict()               { c.evicted = true }
+
+func TestEnforce_EvictsLargestConnectionsOfLargestOwner(t *testing.T) {
+	t.Parallel()
+	for maxBytes, want := range map[int64][]int64{
+		155: nil,
+		154: {40},
+		115: {40},
+		114: {40, 30},
+		84:  {50, 40, 30},
+		0:   {50, 40, 30, 20, 10, 5},
+	} {
+		conns := []*conn{
+			{owner: "shop", bytes: 50}, {owner: "shop", bytes: 5}, {owner: "shop"},
+			{owner: "flood", bytes: 40}, {owner: "flood", bytes: 30}, {owner: "flood", bytes: 20}, {owner: "flood", bytes: 10},
+		}
+		var log bytes.Buffer
+		budget := socketbudget.New(func() int64 { return maxBytes }, slog.New(slog.NewTextHandler(&log, nil)))
+		for _, c := range conns {
+			budget.Add(c)
+		}
+		budget.Enforce()
+
+		var got []int64
+		for _, c := range conns {
+			if c.evicted {
+				got = append(got, c.bytes)
+			}
+		}
+		slices.Sort(got)
+		slices.Reverse(got)
+		if !slices.Equal(got, want) || budget.Evicted() != uint64(len(want)) {
+			t.Errorf("limit %d: evicted %v and counted %d, want %v", maxBytes, got, budget.Evicted(), want)
+		}
+		if named := strings.Contains(log.String(), "client=flood client_bytes=100"); named != (len(want) > 0) {
+			t.Errorf("limit %d: the log has %q", maxBytes, &log)
+		}
+	}
+}
+
+func TestRun_EnforcesUntilCanceled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const belowAnyTotal = -1
+		budget := socketbudget.New(func() int64 { return belowAnyTotal }, slog.New(slog.DiscardHandler))
+		c := &conn{bytes: 1}
+		budget.Add(c)
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+		defer cancel()
+		budget.Run(ctx)
+		if !c.evicted {
+			t.Error("the connection was not evicted")
+		}
+	})
+}
