@@ -26,8 +26,9 @@ const (
 // leaves the processors to the servers. After a failure it connects again.
 type caller struct {
 	address   string
-	source    net.Addr // nil = any
-	handshake []byte   // one Redis command; nil = none
+	source    net.Addr           // nil = any
+	handshake []byte             // one Redis command; nil = none
+	configure func(*net.TCPConn) // of each new connection; may be nil
 	request   func(n int) []byte
 	read      func(*bufio.Reader) (outcome, error) // reads all replies to one request
 
@@ -46,6 +47,9 @@ func (c *caller) connect(ctx context.Context) error {
 	conn, err := dialer.DialContext(ctx, "tcp", c.address)
 	if err != nil {
 		return err
+	}
+	if c.configure != nil {
+		c.configure(conn.(*net.TCPConn))
 	}
 	c.conn, c.reader = conn, bufio.NewReaderSize(conn, 1024)
 	c.unhook = context.AfterFunc(ctx, func() { conn.Close() })

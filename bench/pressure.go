@@ -179,7 +179,11 @@ func (o pressureOptions) measureCase(
 	)
 	running, stop := context.WithCancel(ctx)
 	callers := connectCallers(running, c.connections, newCaller)
-	work.Go(func() { row.PeakMemory, memoryErr = p.peakResident(running) })
+	peakMemory := p.peakResident
+	if c.withSockets {
+		peakMemory = p.peakWithSockets
+	}
+	work.Go(func() { row.PeakMemory, memoryErr = peakMemory(running) })
 	if c.multiple > 0 {
 		work.Go(func() { requests.offer(running, callers, cmp.Or(o.load, c.multiple)*row.Capacity) })
 	} else {

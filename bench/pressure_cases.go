@@ -26,6 +26,7 @@ type pressureCase struct {
 	noControl   bool // Redis cannot be the control
 	memoryMiB   int  // limits.memory; 0 = defaultMemoryMiB
 	behindProxy bool // the nodes trust 127.0.0.1 as a proxy, from which the bystanders connect, too
+	withSockets bool // the peak memory is that of peakWithSockets
 	prepare     func(context.Context, *target) (callerFactory, error)
 }
 
@@ -56,6 +57,7 @@ func pressureCases() []pressureCase {
 		{name: "fragmentation", connections: 3, noControl: true, prepare: fragmentation},
 		{name: "session-fragmentation", connections: 1, noControl: true, prepare: sessionFragmentation},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
+		{name: "unread-replies", connections: unreadConnections, withSockets: true, prepare: unreadReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
 		{name: "blocked-pops", connections: 9000, prepare: blockedPops},
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
@@ -72,6 +74,10 @@ func pressureCases() []pressureCase {
 		{name: "abandoned-requests", connections: 1000, noControl: true, prepare: abandonedRequests},
 		{name: "abandoned-writes", connections: 1000, noControl: true, prepare: abandonedWrites},
 		{name: "unfinished-bodies", connections: 13_000, noControl: true, prepare: unfinishedBodies},
+		{
+			name: "unread-responses", connections: unreadConnections, noControl: true, withSockets: true,
+			prepare: unreadResponses,
+		},
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
 		{name: "mixed-requests", connections: 9000, noControl: true, prepare: mixedRequests},
 		{name: "all-callers", connections: 9000, noControl: true, prepare: allCallers},
