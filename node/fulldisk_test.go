@@ -67,6 +67,7 @@ func TestFullDisk_AuditFileLeavesSpaceForLogins(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		config.Cluster.Faults.FreeBytes, config.Registerer = free.Load, registry
+		config.Cluster.DiskBytes = ample
 		config.Audit.File = filepath.Join(config.Cluster.Dir, "audit.log")
 		file = config.Audit.File
 	})

@@ -180,8 +180,14 @@ func (l *Log) Reopen(ctx context.Context) error {
 	return l.sendWriterRequest(ctx, writerRequest{kind: requestReopen})
 }
 
-// Close writes the queued lines until ctx is done and closes the file. No entry may be added afterwards.
+// Close writes the queued lines until ctx is done and closes the file. It does not wait for Config.CheckSpace to
+// succeed. No entry may be added afterwards.
 func (l *Log) Close(ctx context.Context) error {
+	if noSpace := l.config.checkSpace(); noSpace != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, closeTimeout, noSpace)
+		defer cancel()
+	}
 	err := l.sendWriterRequest(ctx, writerRequest{kind: requestFlush})
 	l.cancel()
 	select {

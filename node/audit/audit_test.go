@@ -462,6 +462,22 @@ func TestLog_WaitsForSpaceWithoutDelayingSnapshots(t *testing.T) {
 	})
 }
 
+func TestClose_DoesNotWaitForSpace(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		errNoSpace := errors.New("no space")
+		c := testConfig(t.TempDir())
+		c.CheckSpace = func() error { return errNoSpace }
+		auditLog := open(t, c)
+		auditLog.RecordAppliedEntry(1, at(start), events(1, 1))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := auditLog.Close(ctx); !errors.Is(err, errNoSpace) {
+			t.Errorf("got %v, want the error of CheckSpace", err)
+		}
+	})
+}
+
 // A retry does not repeat the bytes of a partial write.
 func TestLog_RetriesFailedWrite(t *testing.T) {
 	t.Parallel()

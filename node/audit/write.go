@@ -54,7 +54,7 @@ func (l *Log) sendWriterRequest(ctx context.Context, r writerRequest) error {
 	case <-l.done:
 		return errClosed
 	case <-ctx.Done():
-		return ctx.Err()
+		return context.Cause(ctx)
 	}
 	select {
 	case err := <-r.done:
@@ -62,7 +62,7 @@ func (l *Log) sendWriterRequest(ctx context.Context, r writerRequest) error {
 	case <-l.done:
 		return errClosed
 	case <-ctx.Done():
-		return ctx.Err()
+		return context.Cause(ctx)
 	}
 }
 

@@ -14,6 +14,8 @@ const (
 	// snapshotFloorBytes is the part of the reserve that a snapshot must leave free, because an append that finds no space
 	// stops the node.
 	snapshotFloorBytes = 64 << 20
+	// logFileBytes is for the growth of the log's file, and for the entries that arrive while a snapshot is written.
+	logFileBytes = 256 << 20
 	// spaceCheckBytes is how much of a snapshot is written between two measurements of the free space.
 	spaceCheckBytes = 1 << 20
 )
@@ -27,8 +29,9 @@ type Space struct {
 	// Reserve is the free space that a node needs to keep appending and compacting: 128 MiB, space for the next snapshots
 	// and, with LogStoreWAL, two segments.
 	Reserve uint64
-	// PeakReserve is what Reserve will be when the next snapshot is due, if the log causes it, plus 128 MiB for the growth
-	// of the log's file. Other files that leave this much free do not make the disk nearly full. It exceeds Reserve.
+	// PeakReserve is the free space that other files must leave, so that the growth of the log does not make the disk
+	// nearly full. It is what Reserve will be when the next snapshot is due, plus 256 MiB. On a small disk it exceeds
+	// Reserve by at most three eighths of the disk, or no other file could grow at all.
 	PeakReserve uint64
 }
 
@@ -83,9 +86,8 @@ func newSpaceMeter(cfg Config) *spaceMeter {
 // uses the space that was reserved for it.
 func (m *spaceMeter) measure(since logGrowth) (Space, bool) {
 	growth := max(int64(since.bytes), since.stateBytes)
-	peakGrowth := max(growth, m.triggerBytes, m.newestBytes.Load()) // see SnapshotTrigger.ShouldSnapshot
 	free, known := m.freeBytes()
-	space := Space{Free: free, Reserve: m.reserveAfter(growth), PeakReserve: m.reserveAfter(peakGrowth) + logReserveBytes}
+	space := Space{Free: free, Reserve: m.reserveAfter(growth), PeakReserve: m.peakReserveAfter(growth)}
 	m.nearlyFull.Store(known && space.IsNearlyFull())
 	return space, known
 }
@@ -94,6 +96,16 @@ func (m *spaceMeter) measure(since logGrowth) (Space, bool) {
 func (m *spaceMeter) reserveAfter(growthBytes int64) uint64 {
 	forSnapshot := max(0, m.newestBytes.Load()+2*growthBytes-m.unfinishedBytes.Load())
 	return m.reserveBytes + uint64(forSnapshot)
+}
+
+// peakReserveAfter returns Space.PeakReserve for a growth since the newest snapshot.
+func (m *spaceMeter) peakReserveAfter(growthBytes int64) uint64 {
+	peakGrowth := max(growthBytes, m.triggerBytes, m.newestBytes.Load()) // see SnapshotTrigger.ShouldSnapshot
+	peak := m.reserveAfter(peakGrowth) + logFileBytes
+	if m.diskBytes == 0 {
+		return peak
+	}
+	return min(peak, m.reserveAfter(growthBytes)+m.diskBytes/8*3)
 }
 
 // checkSpaceForSnapshot returns ErrNoSpaceForSnapshot unless a snapshot may grow by the given number of bytes.

@@ -79,7 +79,7 @@ func TestSpace_ReservesLogSegmentAndSnapshot(t *testing.T) {
 func TestSpace_PeakReserveCoversGrowthUntilNextSnapshot(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
-	cfg.SnapshotBytes = 700
+	cfg.SnapshotBytes, cfg.DiskBytes = 700, 1<<30
 	s, _ := openWithFreeBytes(t, cfg)
 	snapshot(t, s, 5, 1)
 	first, _ := s.MeasureSpace()
@@ -88,8 +88,18 @@ func TestSpace_PeakReserveCoversGrowthUntilNextSnapshot(t *testing.T) {
 		store(t, s, entries(index, index, 1))
 		last, _ = s.MeasureSpace()
 	}
-	if want := last.Reserve + 128<<20; first.PeakReserve != want || last.Reserve <= first.Reserve {
+	if want := last.Reserve + 256<<20; first.PeakReserve != want || last.Reserve <= first.Reserve {
 		t.Errorf("after a snapshot: %+v, want a peak reserve of %d; before the next: %+v", first, want, last)
+	}
+}
+
+func TestSpace_PeakReserveLeavesPartOfSmallDisk(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, storage.LogStoreBoltDB)
+	cfg.DiskBytes = 256 << 20
+	s, _ := openWithFreeBytes(t, cfg)
+	if space, _ := s.MeasureSpace(); space.PeakReserve != 224<<20 {
+		t.Errorf("got %d MiB, want 224", space.PeakReserve>>20)
 	}
 }
 
