@@ -349,6 +349,47 @@ func TestFullDisk_UnknownKeysHaveSmallShare(t *testing.T) {
 	}
 }
 
+// Any client can cause password attempts, and each is an entry. Those of a session's user have that user's share.
+func TestFullDisk_WrongPasswordsSpareReauthentication(t *testing.T) {
+	t.Parallel()
+	const sharedBytes, entryBytes, password = 300 << 10, 500, "the password of ada"
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+	one, conn := c.nodes[0], c.application(t)(0)
+	if _, err := one.CreateUser(t.Context(), operator, session.NewUser{Name: "ada", Password: password}); err != nil {
+		t.Fatal(err)
+	}
+	issued, err := one.Login(t.Context(), from("192.0.2.1"), session.Login{User: "ada", Password: password})
+	if err != nil {
+		t.Fatal(err)
+	}
+	free.Store(4<<20 + sharedBytes)
+	testutil.Eventually(t, "a rejected write", func() bool { return execOne(t, conn, "incr", "probe") != nil })
+
+	_, err = one.Login(t.Context(), from("198.51.100.1"), session.Login{User: "bob", Password: "a wrong password"})
+	if !errors.Is(err, contract.ErrNoSpace) {
+		t.Errorf("a login: got %v, want ErrNoSpace before the password is checked", err)
+	}
+	guesses := 0
+	for err = nil; !errors.Is(err, contract.ErrNoSpace) && guesses*entryBytes < sharedBytes; guesses++ {
+		guess := from(fmt.Sprintf("10.%d.%d.1", guesses%256, guesses/256))
+		guess.Credentials = &contract.Credentials{User: fmt.Sprint("user", guesses), Password: "a wrong password"}
+		_, err = one.ListSessions(t.Context(), guess, session.Filter{}, session.PageRequest{})
+	}
+	if guesses < 2 || guesses*entryBytes > sharedBytes/6 {
+		t.Errorf("got %v after %d guesses, want ErrNoSpace within a sixth of the space", err, guesses)
+	}
+	issued, err = one.Reauthenticate(t.Context(), with(issued.Key), session.ReauthCredentials{Password: password})
+	if err != nil {
+		t.Fatalf("a reauthentication: %v", err)
+	}
+	change := session.UserChange{CurrentPassword: new(password), Password: new("her next long password")}
+	if _, err := one.UpdateUser(t.Context(), with(issued.Key), "ada", change); err != nil {
+		t.Errorf("a change of the password: %v", err)
+	}
+}
+
 func execOne(t testing.TB, conn contract.Keyspace, name string, args ...string) error {
 	return conn.Exec(t.Context(), []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0].Err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -28,6 +29,7 @@ func (s *UserService) verifyCurrentPassword(
 			Message: "this user has no password here: change it in the external directory, or ask an admin to set one",
 		}
 	}
+	ctx = batching.WithAttemptsOf(ctx, s.fsm.DescribeKey(c.Key.Hash()))
 	checked, err := s.passwords.Check(ctx, authn.PasswordCheck{
 		User: put.Name, Password: *ch.CurrentPassword, Address: c.Address, ConfirmsSession: true,
 	})

@@ -63,8 +63,11 @@ func ClusterFlow() Flow { return Flow{Group: groupCluster} }
 // IsCluster reports whether f holds the writes of the nodes and of operators.
 func (f Flow) IsCluster() bool { return f.Group == groupCluster }
 
-// IsOfUnknownKeys reports whether f holds the logouts with keys that this node does not know.
-func (f Flow) IsOfUnknownKeys() bool { return f.Group == groupUnknownKeys }
+// IsUnauthenticated reports whether f holds writes that any client can cause: logouts with keys that this node does not
+// know, or password attempts and their failures.
+func (f Flow) IsUnauthenticated() bool {
+	return f.Group == groupUnknownKeys || f == Flow{Group: groupLogins}
+}
 
 // ApplicationFlow returns the flow of an application's writes.
 func ApplicationFlow(name string) Flow {
@@ -97,7 +100,7 @@ func applicationRevocationFlow(owner fsm.KeyOwner) Flow {
 type queueFlowKey struct{}
 
 // WithQueueFlow sets the flow in which a Submit with the returned context waits, for a command that a node writes on
-// behalf of a caller. The command's space is still charged to FlowOf it.
+// behalf of a caller. The command's space is still charged to ChargedFlowOf it.
 func WithQueueFlow(ctx context.Context, f Flow) context.Context {
 	return context.WithValue(ctx, queueFlowKey{}, f)
 }
@@ -111,6 +114,24 @@ func queueFlow(ctx context.Context, classified Flow) Flow {
 		classified.Group = groupExpensive
 	}
 	return classified
+}
+
+type attemptOwnerKey struct{}
+
+// WithAttemptsOf charges the space of the password attempts that are submitted with the returned context to the owner
+// of a valid key. Their commands do not contain that key.
+func WithAttemptsOf(ctx context.Context, k fsm.KeyDescription) context.Context {
+	return context.WithValue(ctx, attemptOwnerKey{}, Flow{Group: groupLogins, Owner: k.Owner, Subgroup: k.ServicePolicy})
+}
+
+// ChargedFlowOf returns the flow that is charged for the space of a command. It differs from FlowOf only after
+// WithAttemptsOf.
+func ChargedFlowOf(ctx context.Context, c *fsmpb.Command, m *fsm.Machine) Flow {
+	f := FlowOf(c, m)
+	if ofOwner, ok := ctx.Value(attemptOwnerKey{}).(Flow); ok && f == (Flow{Group: groupLogins}) {
+		return ofOwner
+	}
+	return f
 }
 
 // FlowOf returns the flow of a command.
@@ -214,7 +235,7 @@ func CallerKeyHash(c *fsmpb.Command) []byte {
 func isLoginStep(c *fsmpb.Command) bool {
 	switch kind := c.Kind.(type) {
 	case *fsmpb.Command_TakeAttempt, *fsmpb.Command_RefundAttempt, *fsmpb.Command_UseChallenge,
-		*fsmpb.Command_CreateSession:
+		*fsmpb.Command_CreateSession, *fsmpb.Command_LoginFailed:
 		return true
 	case *fsmpb.Command_PutSecondFactors:
 		reason := kind.PutSecondFactors.GetReason()

@@ -226,6 +226,9 @@ func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbo
 // TakeShare implements wiring.Log. The log has unlimited space.
 func (l *Log) TakeShare(batching.Flow, int64) bool { return true }
 
+// CheckSpace implements wiring.Log.
+func (l *Log) CheckSpace() error { return nil }
+
 // RunAtBarrier implements wiring.Log.
 func (l *Log) RunAtBarrier(_ context.Context, f func()) error {
 	l.entry.Lock()

@@ -101,9 +101,9 @@ const (
 	// reserveSharePart of the other free space is the share of a flow at all nodes together. While a snapshot can fit, its
 	// part at each node is enough to cause one.
 	reserveSharePart = 6
-	// unknownKeysPart of a share is for the logouts with unknown keys, which any client can send. Each can be an entry of
+	// unauthenticatedPart of a share is for each flow of writes that any client can cause. Each write can be an entry of
 	// its own, and then takes about a dozen times its size in BoltDB.
-	unknownKeysPart = 16
+	unauthenticatedPart = 16
 )
 
 // reserveShareBytes returns what one flow may append through one node between two snapshots of the nearly full nodes. A
@@ -124,8 +124,8 @@ func (l *Log) reserveShareBytes() int64 {
 // than the share's own size.
 func (l *Log) takeReserveShare(f batching.Flow, bytes int64) bool {
 	share := l.reserveShareBytes()
-	if f.IsOfUnknownKeys() {
-		share /= unknownKeysPart
+	if f.IsUnauthenticated() {
+		share /= unauthenticatedPart
 	}
 	if bytes > share && !f.IsCluster() {
 		return false
@@ -138,13 +138,21 @@ func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
 	return l.checkQuorumHasSpace() == nil || l.takeReserveShare(f, bytes)
 }
 
+// CheckSpace implements core.Log.
+func (l *Log) CheckSpace() error {
+	if full := l.checkQuorumHasSpace(); full != nil {
+		return errNoSpaceForNewData(full)
+	}
+	return nil
+}
+
 // submitToReserve is Submit while no quorum has disk space; full is the reason. It rejects commands that add data. The
 // others still grow the log, which cannot be compacted if no snapshot fits. So each flow has a share of the reserve.
 func (l *Log) submitToReserve(ctx context.Context, c *fsmpb.Command, full error) (*fsmpb.Result, uint64, error) {
 	if batching.CanGrowStoredData(c, l.machine) {
-		return nil, 0, errNoSpace("nothing new can be stored: %v; reads and deletions still work", full)
+		return nil, 0, errNoSpaceForNewData(full)
 	}
-	flow, bytes := batching.FlowOf(c, l.machine), int64(c.SizeVT())
+	flow, bytes := batching.ChargedFlowOf(ctx, c, l.machine), int64(c.SizeVT())
 	if !l.takeReserveShare(flow, bytes) {
 		return nil, 0, errNoSpace("the caller's writes exceed its share of the disks' reserve: %v", full)
 	}
@@ -153,6 +161,10 @@ func (l *Log) submitToReserve(ctx context.Context, c *fsmpb.Command, full error)
 		l.reserveShares.Refund(flow, bytes)
 	}
 	return result, index, err
+}
+
+func errNoSpaceForNewData(full error) error {
+	return errNoSpace("nothing new can be stored: %v; reads and deletions still work", full)
 }
 
 func errNoSpace(format string, full error) error {

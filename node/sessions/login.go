@@ -164,6 +164,9 @@ func (s *LoginService) authenticateLogin(
 		create.SecondFactor = l.Provider.SecondFactor
 		return loginProof{}, nil
 	}
+	if err := s.log.CheckSpace(); err != nil { // or the attempts of futile logins would use up the space for logouts
+		return loginProof{}, err
+	}
 	check := authn.PasswordCheck{
 		User: l.User, Password: l.Password, Digest: l.Digest, Address: authn.ThrottledAddress(c, l.ClientAddress),
 		Service: service, Proof: l.SecondFactor, Policy: l.Policy, Audience: c.Audience,

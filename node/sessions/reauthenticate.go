@@ -7,6 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/authn"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -37,9 +38,11 @@ func (s *RotationService) Reauthenticate(
 		}
 		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
-	if s.fsm.DescribeKey(t.Presented().Key.Hash()).IsInGrace { // before the check uses up a second factor
+	key := s.fsm.DescribeKey(t.Presented().Key.Hash())
+	if key.IsInGrace { // before the check uses up a second factor
 		return session.IssuedSession{}, contract.ErrKeyRotated()
 	}
+	ctx = batching.WithAttemptsOf(ctx, key)
 	check := authn.PasswordCheck{
 		User: t.Session().User, Password: p.Password, Address: authn.ThrottledAddress(c, t.Presented().Address),
 		Proof: p.SecondFactor, Policy: t.Session().Policy, Audience: c.Audience, SessionID: t.Session().ID[:],

@@ -27,6 +27,14 @@ func (l *Log) isStoreFull() bool {
 	return h != nil && l.store.FreeBytes() < reserveBytes(h)
 }
 
+// CheckSpace implements core.Log.
+func (l *Log) CheckSpace() error {
+	if l.isStoreFull() {
+		return errStoreFull()
+	}
+	return nil
+}
+
 func (l *Log) isStoreNearlyFull() bool {
 	return l.store.FreeBytes() < nearlyFullReserves*reserveBytes(l.known.Load())
 }

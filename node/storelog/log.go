@@ -222,7 +222,7 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	if err := l.checkStagedSize(c); err != nil {
 		return nil, 0, err
 	}
-	if err := l.takeShareFor(c); err != nil {
+	if err := l.takeShareFor(ctx, c); err != nil {
 		return nil, 0, err
 	}
 	result, index, err := l.outbox.Submit(ctx, c)

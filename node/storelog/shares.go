@@ -1,6 +1,7 @@
 package storelog
 
 import (
+	"context"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -55,9 +56,9 @@ func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
 }
 
 // takeShareFor returns CodeOverloaded if the flow of c has used its share of the store.
-func (l *Log) takeShareFor(c *fsmpb.Command) error {
+func (l *Log) takeShareFor(ctx context.Context, c *fsmpb.Command) error {
 	share, limited := l.shareBytes()
-	if !limited || l.shares.Take(batching.FlowOf(c, l.machine), int64(c.SizeVT()), share) {
+	if !limited || l.shares.Take(batching.ChargedFlowOf(ctx, c, l.machine), int64(c.SizeVT()), share) {
 		return nil
 	}
 	return &session.Error{

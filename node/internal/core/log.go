@@ -21,6 +21,9 @@ type Log interface {
 	Submit(context.Context, *fsmpb.Command) (r *fsmpb.Result, index uint64, err error)
 	// Admit returns CodeOverloaded if Submit would reject a command of the flow now. It does not block.
 	Admit(context.Context, batching.Flow) error
+	// CheckSpace returns the error, with contract.ErrNoSpace, that Submit would now return for a command that adds data.
+	// It does not block.
+	CheckSpace() error
 	// TakeShare charges a flow for bytes that this server will append on its behalf, in a command of its own. It returns
 	// false if space is short and the flow has used its share of it. It does not block.
 	TakeShare(f batching.Flow, bytes int64) bool
