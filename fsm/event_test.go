@@ -361,8 +361,8 @@ func TestEvents_Script(t *testing.T) {
 			"user_changed by=1 user=svc password=true actor=ann actor-from=192.0.2.9"},
 		{&fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}},
 			"session_ended session=2 user=svc number=1 policy=default cause=user"},
-		{revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: byAnn}),
-			"user_sessions_revoked session=1 by=1 user=ann actor=ann actor-from=192.0.2.9"},
+		{revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: system()}),
+			"user_sessions_revoked session=1 user=ann system=true"},
 		{create(&fsmpb.CreateSession{KeyHash: bytesOf(keyOf(8)), Id: bytesOf(idOf(8)), User: "cid",
 			External: &fsmpb.ExternalLogin{}}),
 			"login session=8 by=8 user=cid number=3 policy=default method=directory actor=cid"},
@@ -399,6 +399,10 @@ func TestEvents_Script(t *testing.T) {
 		{endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: system()}),
 			"session_ended session=2 user=gus number=4 policy=default cause=identity_provider system=true\n" +
 				"session_ended session=3 user=gus number=5 policy=default cause=parent system=true label=backup script"},
+		{create(trustedLogin(40, "hal")), "login user=hal number=6 policy=default method=trusted system=true"},
+		{revokeUser(&fsmpb.RevokeUserSessions{User: "hal", ExceptId: bytesOf(idOf(40)), Caller: callerKey(40)}), ""},
+		{revokeUser(&fsmpb.RevokeUserSessions{User: "hal", Caller: callerKey(40)}),
+			"user_sessions_revoked user=hal count=1 actor=hal"},
 	} {
 		var got []string
 		for _, e := range l.apply(step.command).Events {

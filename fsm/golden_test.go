@@ -228,7 +228,7 @@ func goldenSteps() []goldenStep {
 		},
 		{
 			"revoke_user_sessions",
-			revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: callerKey(1)}),
+			revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: system()}),
 		},
 		{"put_user_service", putUser(account("svc", "$argon2id$svc", fsmpb.Role_ROLE_SERVICE))},
 		{"put_user_update", putUser(&fsmpb.PutUser{

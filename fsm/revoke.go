@@ -146,7 +146,8 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		revokedCount = s.revokeLoginsAndSiteKeys(user, exempt)
 	}
 	table.SetCount(r, revokedCount)
-	if s.events != nil {
+	isOwnWithoutEffect := by.user == user && revokedCount == 0 // any user could repeat it, and flood the audit log
+	if s.events != nil && !isOwnWithoutEffect {
 		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: revokedCount, Permanent: c.Permanent}
 		if exempt != 0 {
 			e.Session = session.ID(c.ExceptId)

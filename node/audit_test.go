@@ -390,6 +390,44 @@ func awaitSnapshot(t *testing.T, dir string, after uint64) {
 	})
 }
 
+// A logout is never throttled, so one that changes nothing must not let a user rotate the history away.
+func TestAudit_OmitsOwnRevocationsThatEndNoSession(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := startCluster(t, 1, withAuditLog(dir, audit.AllNodes))
+	one, login := c.nodes[0], session.Login{User: "ada", Password: "right-password"}
+	_, err := one.CreateUser(t.Context(), operator, session.NewUser{Name: login.User, Password: login.Password})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var last session.IssuedSession
+	for range 2 {
+		if last, err = one.Login(t.Context(), from("192.0.2.1"), login); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 3 {
+		_, err = one.RevokeUserSessions(t.Context(), with(last.Key), "ada", session.UserSessionFilter{ExceptCurrent: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err = one.RevokeUserSessions(t.Context(), operator, "ada", session.UserSessionFilter{Permanent: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.stop(0)
+	var counts []uint64
+	for _, l := range auditLines(t, auditFile(dir, 0)) {
+		if l.Event == "user_sessions_revoked" {
+			counts = append(counts, l.Count)
+		}
+	}
+	if want := []uint64{1, 0}; !slices.Equal(counts, want) {
+		t.Errorf("got lines with the counts %v, want %v: the user's first revocation, and the operator's", counts, want)
+	}
+}
+
 // Every failed login is reported, but most only as a count.
 func TestAudit_RateLimitsFailedLogins(t *testing.T) {
 	t.Parallel()
