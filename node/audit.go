@@ -27,8 +27,8 @@ func (n *Node) openAudit() error {
 	c.CheckpointFile = filepath.Join(n.config.Cluster.Dir, "audit.mark")
 	c.Node = n.config.Cluster.Name
 	c.Logger = n.logger
-	if n.raft != nil && c.WritesToFile() && volume.SameFileSystem(filepath.Dir(c.File), n.config.Cluster.Dir) {
-		c.CheckSpace = n.raft.CheckSpareSpace // or a flood of lines could stop all logins
+	if c.WritesToFile() && volume.SameFileSystem(filepath.Dir(c.File), n.config.Cluster.Dir) {
+		c.CheckSpace = n.CheckSpareSpace // or a flood of lines could stop all logins
 	}
 	auditLog, err := audit.Open(c)
 	if err != nil {

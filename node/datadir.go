@@ -20,6 +20,15 @@ func (n *Node) collectDataDirMetrics(out metric.SampleWriter) {
 	}
 }
 
+// CheckSpareSpace returns an error if the growth of another file on the data directory's disk could soon make the
+// cluster reject logins. It never blocks, and returns nil with an external store.
+func (n *Node) CheckSpareSpace() error {
+	if n.raft == nil {
+		return nil
+	}
+	return n.raft.CheckSpareSpace()
+}
+
 // dirBytes sums the sizes of the files under dir, ignoring files deleted during the walk.
 func dirBytes(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {

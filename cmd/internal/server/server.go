@@ -219,6 +219,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	c.MaxBodyBytes = api.MaxBodyBytesForAttributes(o.Config.Attributes)
 	c.WriteTimeout = max(c.WriteTimeout, 2*o.Config.RequestTimeout)
 	c.Logger = o.Logger
+	c.CheckLogSpace = s.node.CheckSpareSpace // the reader of standard error may store the lines on that disk
 	if !o.Config.Log.Requests {
 		c.AccessLevel = slog.LevelDebug
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -197,4 +198,20 @@ func TestStart_WrongPassphrase(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	stop(t, s)
+}
+
+func TestRequestLog_IsSampledWhileDataDiskHasLittleSpace(t *testing.T) {
+	t.Parallel()
+	c, log := settings(t), &logBuffer{}
+	c.Cluster.DiskBytes = 1 << 30
+	c.Cluster.Faults = &cluster.FaultInjectionHooks{FreeBytes: func() uint64 { return 300 << 20 }}
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: newLogger(log, c.Log), Fatal: fatal(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop(t, s)
+	testutil.Eventually(t, "a sampled request", func() bool {
+		do(t, "GET", "http://"+s.Address()+"/v1/nothing", "")
+		return strings.Contains(log.String(), "sampled_because")
+	})
 }
