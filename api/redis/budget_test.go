@@ -151,6 +151,9 @@ func TestSlowReader_IsClosedEarlyOverBudget(t *testing.T) {
 	h := start(t, smallBudget, func(c *redis.Config) { c.WriteTimeout = waitLimit + 5*time.Second })
 	h.open().requestHugeReply()
 	h.open().await("…connected_clients:1…", "INFO clients")
+	if log := h.log.String(); !strings.Contains(log, `does not read the replies in time" application=shop`) {
+		t.Errorf("the log does not name the application:\n%s", log)
+	}
 }
 
 func TestSlowReaders_AreClosedAtOnceFarOverBudget(t *testing.T) {

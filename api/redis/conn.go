@@ -104,9 +104,20 @@ func (c *conn) serve() {
 	}
 	c.flush()
 	if c.keyspace != nil {
+		c.logWriteTimeout()
 		c.logout()
 		c.transport.lingerBeforeClose()
 	}
+}
+
+// logWriteTimeout names the application if its connection ends because it did not read.
+func (c *conn) logWriteTimeout() {
+	if !errors.Is(c.transport.writeErr, os.ErrDeadlineExceeded) {
+		return
+	}
+	c.server.slowReaderLog.Log(c.server.config.Logger, slog.LevelWarn, c.app.name,
+		"closing a Redis connection, because its client does not read the replies in time",
+		slog.String("application", c.app.name), slog.String("client_ip", c.address.String()))
 }
 
 // The limits before AUTH. A command costs a parse and a reply, and can have two bytes. An empty line costs a parse.

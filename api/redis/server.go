@@ -39,6 +39,7 @@ type Server struct {
 	shares         *connectionShares
 	budget         memoryBudget
 	quotaLog       loglimit.Limiter
+	slowReaderLog  loglimit.Limiter
 	authFailureLog logLimiter
 	handshakes     handshake.Monitor
 	startedAt      time.Time
