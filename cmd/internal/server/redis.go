@@ -28,11 +28,11 @@ func (s *Server) listenRedis(ctx context.Context, o Options) (net.Listener, erro
 
 // createRedisServers creates the Redis protocol server and, if it is enabled, its Sentinel. They share the API's TLS,
 // proxy and connection settings.
-func (s *Server) createRedisServers(o Options, registry *prometheus.Registry) (err error) {
+func (s *Server) createRedisServers(o Options, maxConnections int, registry *prometheus.Registry) (err error) {
 	c := redis.DefaultConfig()
 	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLSCertFile, o.Config.API.TLSKeyFile
 	c.TrustedProxies = o.Config.API.TrustedProxies
-	c.MaxConnections = s.maxConnections(o.Config)
+	c.MaxConnections = maxConnections
 	c.MaxConnectionsPerNetwork = o.Config.API.MaxConnectionsPerNetwork
 	c.DrainDelay = o.Config.API.DrainDelay
 	c.RequestTimeout = o.Config.RequestTimeout * 4 / 5 // 4 s by default: client libraries time out after 5 s

@@ -163,7 +163,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, err
 	}
 	if redis != nil {
-		if err := s.createRedisServers(o, registry); err != nil {
+		if err := s.createRedisServers(o, apiConfig.MaxConnections, registry); err != nil {
 			return nil, err
 		}
 	}
