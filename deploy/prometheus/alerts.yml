@@ -190,6 +190,13 @@ groups:
           summary: "{{ $labels.instance }} drops log lines."
           description: Check the reader of its standard error, such as journald or the container's log driver.
 
+      - alert: HydrastoreAuditWritesFail
+        expr: increase(hydrastore_audit_write_failures_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log."
+          description: Its log gives the cause. Repair that before you restart the node, or lines can be lost.
+
       - alert: HydrastoreAuditLinesLost
         expr: increase(hydrastore_audit_lost_lines_total[10m]) > 0
         labels: {severity: warning}

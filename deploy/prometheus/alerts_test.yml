@@ -139,6 +139,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hydrastore_dropped_log_lines_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
+      - {series: 'hydrastore_audit_write_failures_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
       - {series: 'hydrastore_audit_lost_lines_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
     promql_expr_test:
       - {expr: *firing, eval_time: 19m}
@@ -146,6 +147,7 @@ tests:
         eval_time: 25m
         exp_samples:
           - {labels: '{alertname="HydrastoreLogLinesDropped"}', value: 1}
+          - {labels: '{alertname="HydrastoreAuditWritesFail"}', value: 1}
           - {labels: '{alertname="HydrastoreAuditLinesLost"}', value: 1}
       - {expr: *firing, eval_time: 45m}
 
