@@ -3149,7 +3149,7 @@ components:
         sessions: {type: integer, description: The number of sessions at the end of the step.}
     History:
       type: object
-      required: [items, next_cursor, read_back_to, audited, leader_only]
+      required: [items, next_cursor, read_back_to, audited, leader_only, lagging]
       properties:
         items:
           type: array
@@ -3164,6 +3164,9 @@ components:
         leader_only:
           type: boolean
           description: True if the receiving node records events only while it is the leader (`audit.nodes`).
+        lagging:
+          type: boolean
+          description: True if the newest events are missing, because the receiving node cannot write its audit log now.
     HistoryEvent:
       type: object
       description: An event of the audit log. Members that do not apply are omitted.

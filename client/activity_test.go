@@ -77,7 +77,7 @@ func TestHistory(t *testing.T) {
 	}
 	address := netip.MustParseAddr("192.0.2.7")
 	node := &withHistory{Service: service, history: session.HistoryPage{
-		Next: "next", LeaderOnly: true, ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
+		Next: "next", LeaderOnly: true, Lagging: true, ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
 			{
 				Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: "shop/42", Session: session.ID{7},
 				Number: 3, Policy: "default", ClientAddress: address, UserAgent: "browser", Method: "password", Actor: "shop",

@@ -27,8 +27,8 @@ func (n *Node) openAudit() error {
 	c.CheckpointFile = filepath.Join(n.config.Cluster.Dir, "audit.mark")
 	c.Node = n.config.Cluster.Name
 	c.Logger = n.logger
-	if c.WritesToFile() && volume.SameFileSystem(filepath.Dir(c.File), n.config.Cluster.Dir) {
-		c.CheckSpace = n.CheckSpareSpace // or a flood of lines could stop all logins
+	if n.raft != nil && c.WritesToFile() && volume.SameFileSystem(filepath.Dir(c.File), n.config.Cluster.Dir) {
+		c.CheckSpace = n.checkAuditSpace // or a flood of lines could stop all logins
 	}
 	auditLog, err := audit.Open(c)
 	if err != nil {
@@ -36,6 +36,19 @@ func (n *Node) openAudit() error {
 	}
 	n.audit = auditLog
 	n.auditReads = volume.NewSlots(runtime.GOMAXPROCS(0) + 1) // more than the queries that run at once
+	return nil
+}
+
+// checkAuditSpace returns an error while an audit file beside the data directory must not grow. A node that is
+// about to stop lets it use the space up to the reserve, because the waiting lines might otherwise be lost.
+func (n *Node) checkAuditSpace() error {
+	check := n.raft.CheckSpareSpace
+	if n.draining.Load() {
+		check = n.raft.CheckDiskSpace
+	}
+	if err := check(); err != nil {
+		return fmt.Errorf("%w: free some space, or move audit.file to another volume", err)
+	}
 	return nil
 }
 
@@ -52,13 +65,15 @@ func (n *Node) ReopenAudit(ctx context.Context) error {
 func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (session.HistoryPage, error) {
 	waiting, cancel := context.WithTimeout(ctx, auditWaitTimeout)
 	defer cancel()
-	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
+	lagging := n.audit.WaitWritten(waiting) != nil
+	if lagging && ctx.Err() != nil {
 		return session.HistoryPage{}, ctx.Err()
 	}
 	page, err := volume.Read(ctx, n.auditReads, func() (session.HistoryPage, error) {
 		return audit.ReadHistory(ctx, n.config.Audit.File, q, n.fsm.WallOffset())
 	})
 	page.LeaderOnly = n.config.Audit.Nodes == audit.LeaderOnly
+	page.Lagging = lagging
 	return page, err
 }
 

@@ -57,17 +57,17 @@ func TestFullDisk_SingleNodeServesReads(t *testing.T) {
 	testutil.Eventually(t, "logins succeed again", logIn)
 }
 
-// An audit file beside the data directory stops growing before it can make the disk nearly full. Its lines wait.
-func TestFullDisk_AuditFileLeavesSpaceForLogins(t *testing.T) {
-	t.Parallel()
-	const scarce, ample = 250 << 20, 1 << 30
-	var free atomic.Uint64
-	free.Store(scarce)
-	var file string
+const auditDiskBytes = 1 << 30
+
+// startWithStoppedAuditFile starts a node whose disk has space for logins, but not for the audit file beside its data.
+// The line of a login by ada waits.
+func startWithStoppedAuditFile(t *testing.T, free *atomic.Uint64) (c *testCluster, file string) {
+	t.Helper()
+	free.Store(250 << 20)
 	registry := prometheus.NewRegistry()
-	c := startCluster(t, 1, func(_ int, config *node.Config) {
+	c = startCluster(t, 1, func(_ int, config *node.Config) {
 		config.Cluster.Faults.FreeBytes, config.Registerer = free.Load, registry
-		config.Cluster.DiskBytes = ample
+		config.Cluster.DiskBytes = auditDiskBytes
 		config.Audit.File = filepath.Join(config.Cluster.Dir, "audit.log")
 		file = config.Audit.File
 	})
@@ -77,12 +77,52 @@ func TestFullDisk_AuditFileLeavesSpaceForLogins(t *testing.T) {
 	testutil.Eventually(t, "a failed write to the audit file", func() bool {
 		return series(t, registry, "hydrastore_audit_write_failures_total", "") > 0
 	})
+	return c, file
+}
+
+func isLoginOfAda(l auditLine) bool { return l.Event == "login" && l.User == "ada" }
+
+func TestFullDisk_AuditFileLeavesSpaceForLogins(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	_, file := startWithStoppedAuditFile(t, &free)
 	if lines := auditLines(t, file); len(lines) > 0 {
 		t.Errorf("the audit file has %d lines, want none", len(lines))
 	}
 
-	free.Store(ample)
-	awaitAudit(t, file, "the login", func(l auditLine) bool { return l.Event == "login" && l.User == "ada" })
+	free.Store(auditDiskBytes)
+	awaitAudit(t, file, "the login", isLoginOfAda)
+}
+
+func TestFullDisk_ShutdownWritesWaitingAuditLines(t *testing.T) {
+	t.Parallel()
+	c, file := startWithStoppedAuditFile(t, new(atomic.Uint64))
+	c.stop(0)
+	if lines := auditLines(t, file); !slices.ContainsFunc(lines, isLoginOfAda) {
+		t.Errorf("got the lines %v, want the login", lines)
+	}
+}
+
+func TestFullDisk_HistoryReportsWaitingAuditLines(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	c, _ := startWithStoppedAuditFile(t, &free)
+	history := func() session.HistoryPage {
+		page, err := c.nodes[0].History(t.Context(), operator, session.HistoryQuery{User: "ada"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return page
+	}
+	if page := history(); !page.Lagging {
+		t.Errorf("got %+v, want a lagging page", page)
+	}
+
+	free.Store(auditDiskBytes)
+	testutil.Eventually(t, "a complete page", func() bool {
+		page := history()
+		return !page.Lagging && len(page.Events) > 0
+	})
 }
 
 // A full disk accepts a pipelined DEL and the SET with which Passport begins a logout, but no other SET.

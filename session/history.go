@@ -30,7 +30,9 @@ type HistoryPage struct {
 	Off bool // this node has no readable audit log
 	// LeaderOnly reports that this node's audit log has only the events of its own terms as the leader.
 	LeaderOnly bool
-	Events     []HistoryEvent
+	// Lagging reports that the newest events are missing, because this node cannot write its audit log now.
+	Lagging bool
+	Events  []HistoryEvent
 	// Next is the HistoryQuery.Before for older events; "" = there are none. It can be set even if Events is short or
 	// empty, because one call reads only part of the audit log.
 	Next string

@@ -36,7 +36,7 @@ func FromHistory(h session.HistoryPage) History {
 	})
 	return History{
 		Items: items, NextCursor: nilIfZero(h.Next), ReadBackTo: Timestamp(h.ReadBackTo), Audited: !h.Off,
-		LeaderOnly: h.LeaderOnly,
+		LeaderOnly: h.LeaderOnly, Lagging: h.Lagging,
 	}
 }
 
@@ -51,6 +51,6 @@ func (m History) ToDomain() session.HistoryPage {
 	})
 	return session.HistoryPage{
 		Events: events, Next: valueOr(m.NextCursor, ""), ReadBackTo: time.Time(m.ReadBackTo), Off: !m.Audited,
-		LeaderOnly: m.LeaderOnly,
+		LeaderOnly: m.LeaderOnly, Lagging: m.Lagging,
 	}
 }

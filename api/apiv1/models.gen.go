@@ -499,6 +499,9 @@ type History struct {
 	Audited bool           `json:"audited"`
 	Items   []HistoryEvent `json:"items"`
 
+	// Lagging True if the newest events are missing, because the receiving node cannot write its audit log now.
+	Lagging bool `json:"lagging"`
+
 	// LeaderOnly True if the receiving node records events only while it is the leader (`audit.nodes`).
 	LeaderOnly bool `json:"leader_only"`
 

@@ -147,11 +147,11 @@ func TestAuditLog_StatesItsLimits(t *testing.T) {
 	t.Parallel()
 	newFixture(t, nodetest.Options{}).admin().get("/audit").want(t, http.StatusOK, "keeps no audit log")
 	partial := func(context.Context, session.HistoryQuery) (session.HistoryPage, error) {
-		return session.HistoryPage{LeaderOnly: true, Next: "next", ReadBackTo: nodetest.Start()}, nil
+		return session.HistoryPage{LeaderOnly: true, Lagging: true, Next: "next", ReadBackTo: nodetest.Start()}, nil
 	}
 	p := newFixture(t, nodetest.Options{History: partial}).admin().get("/audit?event=login")
 	p.want(t, http.StatusOK, "only while it is the leader", "No events back to 2 January 2026",
-		"/console/audit?before=next&amp;event=login")
+		"The newest events are missing", "/console/audit?before=next&amp;event=login")
 	if strings.Contains(p.content(), "whole cluster") {
 		t.Error("the page claims to be complete")
 	}

@@ -151,7 +151,10 @@ func (l *Log) RecordAppliedEntry(index uint64, at EntryTime, events []fsm.Event)
 
 // RecordSnapshotRestore records that a snapshot has replaced all entries up to index.
 func (l *Log) RecordSnapshotRestore(index uint64, at EntryTime) {
-	l.queue.recordEntriesSkippedBySnapshot(index, at)
+	if from, skipped := l.queue.recordEntriesSkippedBySnapshot(index, at); skipped {
+		l.config.Logger.Warn("the audit log has a gap, because a snapshot replaced the entries whose lines it lacks",
+			"file", l.config.File, "from_index", from, "to_index", index)
+	}
 }
 
 // Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an

@@ -495,6 +495,21 @@ func TestLog_RetriesFailedWrite(t *testing.T) {
 	}
 }
 
+func TestRestored_LogsGap(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	c := testConfig(t.TempDir())
+	c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	auditLog := open(t, c)
+	auditLog.RecordAppliedEntry(1, at(start), events(1, 1))
+	auditLog.RecordSnapshotRestore(1, at(start))
+	auditLog.RecordSnapshotRestore(9, at(start))
+	closeLog(t, auditLog)
+	if got := log.String(); strings.Count(got, "has a gap") != 1 || !strings.Contains(got, "from_index=2 to_index=9") {
+		t.Errorf("got the log %q, want one warning about the entries 2 to 9", got)
+	}
+}
+
 // The gap covers only the entries that the audit log has not seen.
 func TestRestored_WritesGap(t *testing.T) {
 	t.Parallel()

@@ -98,26 +98,27 @@ func (q *queue) addEntry(index uint64, at EntryTime, events []fsm.Event) (begins
 }
 
 // recordEntriesSkippedBySnapshot queues a notice of missing lines if a restored snapshot skips entries that the queue
-// has not seen.
-func (q *queue) recordEntriesSkippedBySnapshot(index uint64, at EntryTime) {
+// has not seen. It returns the first of them.
+func (q *queue) recordEntriesSkippedBySnapshot(index uint64, at EntryTime) (from uint64, skipped bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if index <= q.seen {
-		return
+		return 0, false
 	}
-	from := q.seen + 1
+	from = q.seen + 1
 	q.seen = index
 	if q.openGap != nil { // one gap for both
 		q.openGap.gap.to = index
 		q.openGap.gap.lines = 0
 		q.openGap.gap.reason = gapSnapshot
 		q.openGap.at = at
-		return
+		return from, true
 	}
 	q.items = append(q.items,
 		queueItem{index: index, at: at, gap: &entryGap{from: from, to: index, reason: gapSnapshot}})
 	q.lines++
 	q.wakeLocked()
+	return from, true
 }
 
 func (q *queue) wakeLocked() {

@@ -218,6 +218,9 @@ func (l *Log) PeerAddress() string { return l.cluster.PeerAddress() }
 // DiskBytes returns the size of this node's disk, or 0 if it is unknown. It never changes.
 func (l *Log) DiskBytes() int64 { return l.cluster.DiskBytes() }
 
+// CheckDiskSpace is cluster.Cluster.CheckDiskSpace.
+func (l *Log) CheckDiskSpace() error { return l.cluster.CheckDiskSpace() }
+
 // CheckSpareSpace is cluster.Cluster.CheckSpareSpace.
 func (l *Log) CheckSpareSpace() error { return l.cluster.CheckSpareSpace() }
 

@@ -40,10 +40,10 @@ func newPopulatedTerminal(t *testing.T) (*terminal, *strings.Replacer) {
 // historyOnSecondPage is an audit log whose first page has no event of the user.
 func historyOnSecondPage(_ context.Context, q session.HistoryQuery) (session.HistoryPage, error) {
 	if q.Before == "" {
-		return session.HistoryPage{Next: "further"}, nil
+		return session.HistoryPage{Next: "further", Lagging: true}, nil
 	}
 	login := session.HistoryEvent{Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: q.User}
-	return session.HistoryPage{Events: []session.HistoryEvent{login}}, nil
+	return session.HistoryPage{Events: []session.HistoryEvent{login}, LeaderOnly: true}, nil
 }
 
 // commandCase is a command line that must succeed.
@@ -204,7 +204,9 @@ func TestCommands(t *testing.T) {
 		{line: "user set eve --group a,b", requests: `PATCH /v1/users/eve {"groups":["a","b"]}`},
 		{line: "user set eve --group= --email=", requests: `PATCH /v1/users/eve {"email":"","groups":[]}`},
 		{line: "user set eve --md5-login=false", requests: `PATCH /v1/users/eve {"md5_login":false}`},
-		{line: "user history ada", out: []string{"2026-01-02 03:04:05Z", "logged in"}},
+		{line: "user history ada", out: []string{
+			"2026-01-02 03:04:05Z", "logged in", "only while it is the leader", "The newest events are missing",
+		}},
 		{line: "user history ada -o json", out: []string{`"event": "login"`, `"message": "logged in"`}},
 		{line: "user list", out: []string{"USER", "eve   user     default                   enabled  set"}},
 		{before: "user disable eve", line: "user show eve", out: []string{"disabled"}},

@@ -150,5 +150,6 @@ func keyHistoryTable(history session.HistoryPage) *table {
 	case len(history.Events) == 0:
 		t = &table{footer: "The audit log has no event. Sessions without a user are logged only when they are evicted."}
 	}
+	t.footer = withHistoryWarnings(t.footer, history)
 	return t
 }

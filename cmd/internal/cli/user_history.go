@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -44,9 +45,11 @@ func (r *clusterClient) fetchHistory(
 	ctx context.Context, q session.HistoryQuery,
 ) (events []session.HistoryEvent, last session.HistoryPage, err error) {
 	for range maxHistoryPages {
+		wasLagging := last.Lagging
 		if last, err = r.History(ctx, q); err != nil {
 			return nil, last, err
 		}
+		last.Lagging = last.Lagging || wasLagging
 		events = append(events, last.Events...)
 		q.Before, q.Limit = last.Next, q.Limit-len(last.Events)
 		if q.Limit <= 0 || last.Next == "" {
@@ -67,5 +70,17 @@ func historyTable(events []session.HistoryEvent, lastPage session.HistoryPage) *
 	case len(events) == 0:
 		t.footer = "No records found in the audit log."
 	}
+	t.footer = withHistoryWarnings(t.footer, lastPage)
 	return t
+}
+
+// withHistoryWarnings appends a line to a footer for each reason why a page lacks events.
+func withHistoryWarnings(footer string, page session.HistoryPage) string {
+	if page.LeaderOnly {
+		footer += "\nThe responding node records events only while it is the leader. The other nodes have the rest."
+	}
+	if page.Lagging {
+		footer += "\nThe newest events are missing, because the responding node cannot write its audit log. See its log."
+	}
+	return strings.TrimPrefix(footer, "\n")
 }

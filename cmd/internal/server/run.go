@@ -61,7 +61,7 @@ func Run(ctx context.Context, o Options) error {
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.drain+shutdownTimeout)
 	defer cancel()
 	if err := s.Shutdown(stopping); err != nil {
-		return fmt.Errorf("stop the node: %w", err)
+		return fmt.Errorf("the shutdown failed: %w", err)
 	}
 	s.log.Info("stopped", "node", s.node.NodeID())
 	return nil
