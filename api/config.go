@@ -105,9 +105,6 @@ type Config struct {
 	// AccessLevel is the log level for requests; 5xx responses are logged at Error. Default Info. Debug makes the hot path
 	// cheaper.
 	AccessLevel slog.Level
-	// CheckLogSpace returns an error while a disk that may hold the log has little space. Only one request of each status
-	// is then logged every 10 s. It must not block. Default: no check.
-	CheckLogSpace func() error
 	// Registerer receives this package's metrics, and Gatherer is served at /metrics. Default: a private registry.
 	Registerer prometheus.Registerer
 	Gatherer   prometheus.Gatherer

@@ -8,8 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -257,22 +255,10 @@ func (rt *router) logAndCountRequest(c echo.Context, requestID string, code sess
 		attrs = append(attrs, slog.Bool("operator", true))
 	}
 	attrs = append(attrs, protocolAttrs...)
-	if scarce := s.checkLogSpace(); scarce != nil {
-		rt.sampledLog.Log(s.config.Logger, level, strconv.Itoa(status), "request",
-			slog.GroupAttrs("", slices.Clone(attrs)...), "sampled_because", scarce)
-		return
-	}
 	// Unlike Logger.LogAttrs, this does not walk the stack for a source position that the log does not show.
 	record := slog.NewRecord(time.Now(), level, "request", 0)
 	record.AddAttrs(attrs...)
 	_ = s.config.Logger.Handler().Handle(r.Context(), record) // there is nowhere to report a logging error
-}
-
-func (s *Server) checkLogSpace() error {
-	if s.config.CheckLogSpace == nil {
-		return nil
-	}
-	return s.config.CheckLogSpace()
 }
 
 // accessLogLevel returns the log level of a request. Health checks and scrapes are logged at Debug.

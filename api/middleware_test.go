@@ -3,7 +3,6 @@ package api_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"log/slog"
 	"maps"
@@ -11,14 +10,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -79,33 +75,6 @@ func TestAccessLog_Levels(t *testing.T) {
 	if got := h.log.String(); got != "" {
 		t.Errorf("got %s", got)
 	}
-}
-
-func TestAccessLog_IsSampledWhileSpaceIsShort(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		scarce := errors.New("little space")
-		h := newFixture(t, func(c *api.Config) { c.CheckLogSpace = func() error { return scarce } })
-		wantLines := func(when string, want int) {
-			t.Helper()
-			if got := strings.Count(h.log.String(), `"msg":"request","request_id"`); got != want {
-				t.Fatalf("%s: got %d lines, want %d:\n%s", when, got, want, h.log)
-			}
-		}
-		for range 50 {
-			h.do(request{method: "GET", target: "/v1/nothing"})
-		}
-		h.do(request{method: "GET", target: "/v1/session", key: h.user})
-		wantLines("after requests with two statuses", 2)
-		time.Sleep(loglimit.Interval)
-		h.do(request{method: "GET", target: "/v1/nothing"})
-		if !strings.Contains(h.log.String(), `"sampled_because":"little space","lines_left_out":49`) {
-			t.Errorf("no line reports the omitted ones:\n%s", h.log)
-		}
-		scarce = nil
-		h.do(request{method: "GET", target: "/v1/nothing"})
-		wantLines("with space", 4)
-	})
 }
 
 // Keys, passwords and cookies never appear in logs, errors or metrics, wherever a client puts them.

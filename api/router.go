@@ -44,7 +44,6 @@ type router struct {
 	failureTurns *requestTurns // separate, so that no request waits behind the error responses of others
 	checks       atomic.Int64  // in progress
 	shedLog      loglimit.Limiter
-	sampledLog   loglimit.Limiter // of requests, while Config.CheckLogSpace fails
 }
 
 func newRouter(s *Server, kind listenerKind) *echo.Echo {

@@ -318,7 +318,7 @@ func (l *loader) logAndEventSettings() []Setting {
 				"If the output is blocked, lines are [dropped](monitoring.md#hydrastoreloglinesdropped)."},
 		{Key: "log.requests", Default: "true", value: boolParser().bindTo(&c.Log.Requests),
 			Help: "Log every request. `false` logs only those with a status of 500 or above, which is cheaper under load. " +
-				"Requests are sampled while the [disk has little space](operations.md#full-disks)."},
+				"All lines are sampled while the [disk has little space](operations.md#full-disks)."},
 		{Key: "audit.file", value: stringParser().bindTo(&c.Audit.File),
 			Help: "File of the [audit log](audit.md), with one JSON object per line; `-` is standard output. SIGHUP reopens " +
 				"it. Default: no audit log."},

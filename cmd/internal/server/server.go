@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/internal/socketbudget"
 	"github.com/hydrastore/hydrastore/internal/volume"
 	"github.com/hydrastore/hydrastore/node"
@@ -68,6 +69,8 @@ type Server struct {
 // Start opens the API listener, the operator socket and the node, and returns once requests are accepted. The node may
 // still be waiting for its cluster; see /readyz. ctx bounds only Start. On error, nothing is left open.
 func Start(ctx context.Context, o Options) (_ *Server, err error) {
+	var space logSpace
+	o.Logger = slog.New(loglimit.NewSampler(o.Logger.Handler(), space.check))
 	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // lower layers add the node ID
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
 	s.memory = nodeMemoryBytes(o.Config.MemoryLimit())
@@ -134,6 +137,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	if s.node, err = s.openNode(ctx, o, registry); err != nil {
 		return nil, err
 	}
+	space.node.Store(s.node)
 	defer func() {
 		if err != nil {
 			_ = s.node.Shutdown(cancelledContext()) // err is the relevant error
@@ -219,7 +223,6 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	c.MaxBodyBytes = api.MaxBodyBytesForAttributes(o.Config.Attributes)
 	c.WriteTimeout = max(c.WriteTimeout, 2*o.Config.RequestTimeout)
 	c.Logger = o.Logger
-	c.CheckLogSpace = s.node.CheckSpareSpace // the reader of standard error may store the lines on that disk
 	if !o.Config.Log.Requests {
 		c.AccessLevel = slog.LevelDebug
 	}

@@ -200,7 +200,7 @@ func TestStart_WrongPassphrase(t *testing.T) {
 	stop(t, s)
 }
 
-func TestRequestLog_IsSampledWhileDataDiskHasLittleSpace(t *testing.T) {
+func TestLog_IsSampledWhileDataDiskHasLittleSpace(t *testing.T) {
 	t.Parallel()
 	c, log := settings(t), &logBuffer{}
 	c.Cluster.DiskBytes = 1 << 30
