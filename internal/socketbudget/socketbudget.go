@@ -26,6 +26,8 @@ const (
 	// pausePerConn prolongs the interval after a measurement. That takes about a microsecond for each connection, and thus
 	// at most a twentieth of a processor.
 	pausePerConn = 20 * time.Microsecond
+	// growthPart ends that pause once the machine's connections have grown by a quarter of the limit.
+	growthPart = 4
 )
 
 // Conn is a connection that a Budget tracks. It must be comparable. The Budget calls its methods on its own goroutine
@@ -41,10 +43,11 @@ type Conn interface {
 
 // Budget is shared by the ports of a node. It is safe for concurrent use. Add and Remove do nothing for a nil Budget.
 type Budget struct {
-	maxBytes func() int64
-	logger   *slog.Logger
-	logLimit loglimit.Limiter
-	evicted  atomic.Uint64
+	maxBytes     func() int64
+	machineBytes func() (bytes int64, known bool)
+	logger       *slog.Logger
+	logLimit     loglimit.Limiter
+	evicted      atomic.Uint64
 
 	mu    sync.Mutex
 	conns map[Conn]struct{}
@@ -52,7 +55,7 @@ type Budget struct {
 
 // New returns a Budget without connections. maxBytes returns the current limit for all of them together.
 func New(maxBytes func() int64, logger *slog.Logger) *Budget {
-	return &Budget{maxBytes: maxBytes, logger: logger, conns: map[Conn]struct{}{}}
+	return &Budget{maxBytes: maxBytes, machineBytes: socket.TotalBufferedBytes, logger: logger, conns: map[Conn]struct{}{}}
 }
 
 // Add tracks c until Remove.
@@ -82,17 +85,24 @@ func (b *Budget) Evicted() uint64 { return b.evicted.Load() }
 func (b *Budget) Run(ctx context.Context) {
 	timer := time.NewTimer(checkInterval)
 	defer timer.Stop()
+	var pauseEnd time.Time
+	var measuredBytes int64 // of the machine, after the last call of Enforce
 	for {
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
 			return
 		}
-		measured := 0
-		if total, known := socket.TotalBufferedBytes(); !known || total > b.maxBytes() {
-			measured = b.Enforce()
+		maxBytes := b.maxBytes()
+		machineBytes, known := b.machineBytes()
+		fits := known && machineBytes <= maxBytes
+		isPaused := time.Now().Before(pauseEnd) && machineBytes-measuredBytes <= maxBytes/growthPart
+		if !fits && !isPaused {
+			pause := time.Duration(b.Enforce()) * pausePerConn
+			pauseEnd = time.Now().Add(pause)
+			measuredBytes, _ = b.machineBytes()
 		}
-		timer.Reset(max(checkInterval, time.Duration(measured)*pausePerConn))
+		timer.Reset(checkInterval)
 	}
 }
 

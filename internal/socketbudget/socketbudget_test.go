@@ -76,3 +76,39 @@ func TestRun_EnforcesUntilCanceled(t *testing.T) {
 		}
 	})
 }
+
+func TestRun_GrowthEndsPause(t *testing.T) {
+	t.Parallel()
+	const maxBytes, idleConns = 100_000, 10_000 // which cause a pause of 200 ms
+	for name, test := range map[string]struct {
+		growth      int64
+		wantEvicted bool
+	}{
+		"a quarter of the limit": {maxBytes / 4, false},
+		"more":                   {maxBytes/4 + 1, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				budget := socketbudget.New(func() int64 { return maxBytes }, slog.New(slog.DiscardHandler))
+				for range idleConns {
+					budget.Add(&conn{})
+				}
+				c, began := &conn{bytes: maxBytes}, time.Now()
+				budget.Add(c)
+				budget.SetMachineBytes(func() int64 {
+					if time.Since(began) > 30*time.Millisecond { // after the first measurement
+						c.bytes = maxBytes + test.growth
+					}
+					return c.bytes + 1
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), 110*time.Millisecond)
+				defer cancel()
+				budget.Run(ctx)
+				if c.evicted != test.wantEvicted {
+					t.Errorf("evicted during the pause: got %t, want %t", c.evicted, test.wantEvicted)
+				}
+			})
+		})
+	}
+}
