@@ -15,6 +15,9 @@ func TestSocketBudget_CoversAllClientPorts(t *testing.T) {
 		settings[port] = testutil.ReserveAddress(t)
 	}
 	s, _ := startLogged(t, settings)
+	// Until the node is available, the Sentinel closes each connection at once.
+	testutil.Eventually(t, "the Sentinel", func() bool { return repliesToPing(settings["protocols.sentinel.listen"]) })
+	testutil.Eventually(t, "no connection", func() bool { return s.BudgetedSockets() == 0 })
 	for _, port := range ports {
 		conn, err := net.Dial("tcp", settings[port])
 		if err != nil {
@@ -24,4 +27,17 @@ func TestSocketBudget_CoversAllClientPorts(t *testing.T) {
 		conn.Close()
 		testutil.Eventually(t, "its removal at "+port, func() bool { return s.BudgetedSockets() == 0 })
 	}
+}
+
+func repliesToPing(address string) bool {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	if _, err := conn.Write([]byte("*1\r\n$4\r\nPING\r\n")); err != nil {
+		return false
+	}
+	_, err = conn.Read(make([]byte, 64))
+	return err == nil
 }
