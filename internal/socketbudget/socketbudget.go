@@ -23,10 +23,10 @@ import (
 const (
 	// checkInterval lets a link of 10 Gbit/s deliver about 30 MiB between two checks.
 	checkInterval = 25 * time.Millisecond
-	// pausePerConn prolongs the interval after a measurement. That takes about a microsecond for each connection, and thus
-	// at most a twentieth of a processor.
+	// pausePerConn is the pause after a measurement, which takes about a microsecond for each connection. Measurements
+	// thus take a twentieth of a processor, unless growth ends the pauses.
 	pausePerConn = 20 * time.Microsecond
-	// growthPart ends that pause once the machine's connections have grown by a quarter of the limit.
+	// growthPart ends a pause once the buffers of the machine's connections have grown by a quarter of the limit.
 	growthPart = 4
 )
 

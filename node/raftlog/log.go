@@ -218,10 +218,10 @@ func (l *Log) PeerAddress() string { return l.cluster.PeerAddress() }
 // DiskBytes returns the size of this node's disk, or 0 if it is unknown. It never changes.
 func (l *Log) DiskBytes() int64 { return l.cluster.DiskBytes() }
 
-// CheckDiskSpace is cluster.Cluster.CheckDiskSpace.
+// CheckDiskSpace returns an error if this node's disk is nearly full. CheckSpace instead covers a quorum's disks.
 func (l *Log) CheckDiskSpace() error { return l.cluster.CheckDiskSpace() }
 
-// CheckSpareSpace is cluster.Cluster.CheckSpareSpace.
+// CheckSpareSpace returns an error if the growth of another file could soon make this node's disk nearly full.
 func (l *Log) CheckSpareSpace() error { return l.cluster.CheckSpareSpace() }
 
 // Term returns Raft's current term; 0 before the cluster was bootstrapped.
