@@ -139,7 +139,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hydrastore_dropped_log_lines_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
-      - {series: 'hydrastore_audit_write_failures_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
+      - series: 'hydrastore_audit_write_failures_total{job="hydrastore", instance="node1"}'
+        values: "0x20 9+9x5 54x30"
       - {series: 'hydrastore_audit_lost_lines_total{job="hydrastore", instance="node1"}', values: "0x20 9+9x5 54x30"}
     promql_expr_test:
       - {expr: *firing, eval_time: 19m}
