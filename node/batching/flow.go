@@ -26,11 +26,10 @@ const (
 	groupExpensive   = "expensive"    // see WithExtraWork
 )
 
-// The subgroups besides those of policies. They give revocations a flow for each user that the requests
-// with the user's valid keys cannot fill.
+// The causes of the revocations that have flows of their own, which the requests with a user's valid keys cannot fill.
 const (
-	providerLogouts = "(identity providers)"
-	supersededKeys  = "(superseded keys)"
+	causeProviderLogout = "provider logout"
+	causeKeyReuse       = "key reuse"
 )
 
 // Flow names the share of the log that a command uses. Groups have equal shares, and so do the owners within a group.
@@ -40,13 +39,20 @@ type Flow struct {
 	// Subgroup makes several owners count as one, within whose share they take turns; "" = none. A service can log in any
 	// number of users, so the sessions that services have created are in the subgroup with their policy's name.
 	Subgroup string
+	// Cause separates the revocations that the owner has not requested from its logouts; "" = none.
+	Cause string
 }
 
+// path separates its parts by control characters, which no name contains.
 func (f Flow) path() []string {
-	if f.Subgroup != "" {
-		return []string{f.Group, "\x00" + f.Subgroup, f.Owner.Name} // no name begins with a control character
+	var suffix string
+	if f.Cause != "" {
+		suffix = "\x01" + f.Cause
 	}
-	return []string{f.Group, f.Owner.Name, ""}
+	if f.Subgroup != "" {
+		return []string{f.Group, "\x00" + f.Subgroup + suffix, f.Owner.Name}
+	}
+	return []string{f.Group, f.Owner.Name + suffix, ""}
 }
 
 // Share returns f, or the flow of all users of its Subgroup if it has one.
@@ -54,7 +60,7 @@ func (f Flow) Share() Flow {
 	if f.Subgroup == "" {
 		return f
 	}
-	return Flow{Group: f.Group + " in subgroup " + f.Subgroup}
+	return Flow{Group: f.Group + " in subgroup " + f.Subgroup, Cause: f.Cause}
 }
 
 // ClusterFlow returns the flow of the writes of the nodes and of operators.
@@ -142,7 +148,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	if len(key) == len(session.KeyHash{}) {
 		switch k := m.DescribeKey(session.KeyHash(key)); {
 		case revokesByReuse(c, k):
-			return Flow{Group: groupRevocations, Owner: k.Owner, Subgroup: supersededKeys}
+			return Flow{Group: groupRevocations, Owner: k.Owner, Subgroup: k.ServicePolicy, Cause: causeKeyReuse}
 		case k.IsSuperseded && c.GetRotateByDevice() == nil: // it may have no effect, and can then be replayed
 			owner = fsm.KeyOwner{}
 		default:
@@ -151,7 +157,7 @@ func FlowOf(c *fsmpb.Command, m *fsm.Machine) Flow {
 	}
 	switch {
 	case c.GetRevokeIdentity() != nil && caller.GetSystem():
-		return Flow{Group: groupRevocations, Owner: m.IdentityOwner(c.GetRevokeIdentity()), Subgroup: providerLogouts}
+		return Flow{Group: groupRevocations, Owner: m.IdentityOwner(c.GetRevokeIdentity()), Cause: causeProviderLogout}
 	case isRevocation(c) && owner.IsApplication:
 		return applicationRevocationFlow(owner)
 	case isRevocation(c) && key != nil && owner == fsm.KeyOwner{}:

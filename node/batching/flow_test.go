@@ -147,6 +147,46 @@ func copyState(t *testing.T, s *nodetest.Server) *fsm.Machine {
 	return m
 }
 
+func TestFlowOf_UsersCannotUseUpOthersShareOfRevocations(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	commands := map[string][]*fsmpb.Command{}
+	for _, user := range []string{"ann", "bob", "cid"} {
+		identity := session.ProviderIdentity{Issuer: "https://id.example.org", Subject: user}
+		login := session.Login{User: user, Trusted: true, Identity: &identity}
+		issued, err := s.Login(t.Context(), contract.Call{Operator: true}, login)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Rotate(t.Context(), contract.Call{Key: issued.Key}); err != nil {
+			t.Fatal(err)
+		}
+		subject, rotated := contract.SubjectHash(identity), issued.Key.Hash()
+		commands["reuse"] = append(commands["reuse"], &fsmpb.Command{
+			Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{KeyHash: rotated[:]}},
+		})
+		commands["provider"] = append(commands["provider"], &fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{
+			RevokeIdentity: &fsmpb.RevokeIdentity{Caller: &fsmpb.Caller{System: true}, SubjectHash: subject[:]},
+		}})
+	}
+	if err := s.Log.Advance(10 * time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	const limit = 100
+	m := copyState(t, s)
+	var shares batching.EntryShares
+	for cause, ofUsers := range commands {
+		for _, c := range ofUsers {
+			f := batching.FlowOf(c, m)
+			within := shares.Take(f, limit, limit)
+			beyond := shares.Take(f, limit, limit)
+			if !within || beyond {
+				t.Errorf("%s of %s: accepted within the share: %t, and beyond it: %t", cause, f.Owner.Name, within, beyond)
+			}
+		}
+	}
+}
+
 func TestFlowOf_SupersededKeyHasOwnerUnlessItCanBeReplayed(t *testing.T) {
 	t.Parallel()
 	s, operator := nodetest.New(t, nodetest.Options{}), contract.Call{Operator: true}
