@@ -401,6 +401,12 @@ func TestEvents_Script(t *testing.T) {
 				"session_ended session=3 user=gus number=5 policy=default cause=parent system=true label=backup script"},
 		{create(trustedLogin(40, "hal")), "login user=hal number=6 policy=default method=trusted system=true"},
 		{revokeUser(&fsmpb.RevokeUserSessions{User: "hal", ExceptId: bytesOf(idOf(40)), Caller: callerKey(40)}), ""},
+		{putUser(account("hal", "")), "user_created user=hal system=true"},
+		{issueSetupLink(&fsmpb.IssueSetupLink{User: "hal", TokenHash: bytesOf(keyOf(4)), Password: true, Caller: system()}),
+			"setup_link_issued user=hal reason=password system=true"},
+		{revokeUser(&fsmpb.RevokeUserSessions{User: "hal", ExceptId: bytesOf(idOf(40)), Caller: callerKey(40)}),
+			"user_sessions_revoked user=hal actor=hal"},
+		{revokeUser(&fsmpb.RevokeUserSessions{User: "hal", ExceptId: bytesOf(idOf(40)), Caller: callerKey(40)}), ""},
 		{revokeUser(&fsmpb.RevokeUserSessions{User: "hal", Caller: callerKey(40)}),
 			"user_sessions_revoked user=hal count=1 actor=hal"},
 	} {

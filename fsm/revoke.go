@@ -133,6 +133,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 	if !by.isAdmin() && by.user != user && s.isPrivilegedUser(user) {
 		return contract.ErrPrivilegedTarget()
 	}
+	hadSetupLink := s.setupLinks.Has(c.User, s.ClockMS)
 	s.setupLinks.Delete(c.User) // its holder could log in again
 	if user == 0 {
 		table.SetCount(r, 0)
@@ -146,7 +147,8 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		revokedCount = s.revokeLoginsAndSiteKeys(user, exempt)
 	}
 	table.SetCount(r, revokedCount)
-	isOwnWithoutEffect := by.user == user && revokedCount == 0 // any user could repeat it, and flood the audit log
+	// Any user could repeat such a revocation, and flood the audit log.
+	isOwnWithoutEffect := by.user == user && revokedCount == 0 && !hadSetupLink
 	if s.events != nil && !isOwnWithoutEffect {
 		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: revokedCount, Permanent: c.Permanent}
 		if exempt != 0 {

@@ -78,6 +78,9 @@ func (t *Table) Withdraw(user string, steps Steps) {
 	}
 }
 
+// Has reports whether the user has a link that is valid at the given time.
+func (t *Table) Has(user string, nowMS int64) bool { return t.links.Get(keyOf(user), nowMS) != nil }
+
 // Delete invalidates the user's link, if there is one.
 func (t *Table) Delete(user string) { t.links.Delete(keyOf(user)) }
 
