@@ -17,7 +17,8 @@ func TestSampler_PassesOneLineOfEachKindWhileCheckFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
 		cause := errors.New("full")
-		log := slog.New(loglimit.NewSampler(slog.NewTextHandler(&text, nil), func() error { return cause }))
+		sampler := loglimit.NewSampler(slog.NewTextHandler(&text, nil), func() error { return cause })
+		log := slog.New(sampler)
 		wantLines := func(when string, want int) {
 			t.Helper()
 			if got := strings.Count(text.String(), "\n"); got != want {
@@ -41,6 +42,9 @@ func TestSampler_PassesOneLineOfEachKindWhileCheckFails(t *testing.T) {
 		log.Info("request")
 		log.Info("request")
 		wantLines("after the check succeeds", 6)
+		if got := sampler.Omitted(); got != 3*49 {
+			t.Errorf("counted %d omitted lines, want %d", got, 3*49)
+		}
 	})
 }
 

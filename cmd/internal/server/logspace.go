@@ -3,6 +3,9 @@ package server
 import (
 	"sync/atomic"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -18,4 +21,11 @@ func (s *logSpace) check() error {
 		return n.CheckSpareSpace()
 	}
 	return nil
+}
+
+func newSampledOutLogLinesCounter(s loglimit.Sampler) prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "hydrastore_sampled_out_log_lines_total",
+		Help: "Log lines omitted because the disk of the data directory had little space.",
+	}, func() float64 { return float64(s.Omitted()) })
 }

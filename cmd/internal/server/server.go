@@ -70,8 +70,8 @@ type Server struct {
 // still be waiting for its cluster; see /readyz. ctx bounds only Start. On error, nothing is left open.
 func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	var space logSpace
-	o.Logger = slog.New(loglimit.NewSampler(o.Logger.Handler(), space.check))
-	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // lower layers add the node ID
+	sampler := loglimit.NewSampler(o.Logger.Handler(), space.check)
+	o.Logger = slog.New(sampler).With("name", o.Config.Cluster.Name) // lower layers add the node ID
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
 	s.memory = nodeMemoryBytes(o.Config.MemoryLimit())
 	s.sockets = s.memory.newSocketBudget(o.Logger)
@@ -133,7 +133,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		volume.Collector(newCertificateCollector(o.Config)), newDroppedLogLinesCounter(o.DroppedLogLines),
-		newSocketEvictionsCounter(s.sockets))
+		newSampledOutLogLinesCounter(sampler), newSocketEvictionsCounter(s.sockets))
 	if s.node, err = s.openNode(ctx, o, registry); err != nil {
 		return nil, err
 	}

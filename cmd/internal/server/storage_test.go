@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -213,5 +214,11 @@ func TestLog_IsSampledWhileDataDiskHasLittleSpace(t *testing.T) {
 	testutil.Eventually(t, "a sampled request", func() bool {
 		do(t, "GET", "http://"+s.Address()+"/v1/nothing", "")
 		return strings.Contains(log.String(), "sampled_because")
+	})
+	isCounted := regexp.MustCompile(`(?m)^hydrastore_sampled_out_log_lines_total [1-9]`).MatchString
+	testutil.Eventually(t, "an omitted line in the metrics", func() bool {
+		do(t, "GET", "http://"+s.Address()+"/v1/nothing", "")
+		_, reply := do(t, "GET", "http://"+s.Address()+"/metrics", "")
+		return isCounted(reply["text"].(string))
 	})
 }
