@@ -3,6 +3,9 @@ package servicetest_test
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -128,6 +131,59 @@ func TestLogin_TakesNoTurnWhileItHoldsPasswordSlot(t *testing.T) {
 	if _, err := s.Login(ctx, contract.Call{}, session.Login{User: "ada", Password: password("ada")}); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// serialDirectory checks one password at a time. While checked is not nil, each check first sends its user there.
+type serialDirectory struct {
+	adminDirectory
+	checked chan string
+}
+
+func (*serialDirectory) MaxConcurrency() int { return 1 }
+
+func (d *serialDirectory) Authenticate(_ context.Context, user, _ string) (auth.GrantedPermissions, error) {
+	if d.checked != nil {
+		d.checked <- user
+	}
+	return auth.GrantedPermissions{}, nil
+}
+
+func TestLogin_NetworksThatOneUserMadeKnownShareOneTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const floodNetworks = 10
+		directory := &serialDirectory{}
+		s := nodetest.New(t, nodetest.Options{Authenticators: []auth.Authenticator{directory}})
+		logIn := func(user string, network byte) {
+			call := contract.Call{Address: netip.AddrFrom4([4]byte{10, network, 0, 1})}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if _, err := s.Login(ctx, call, session.Login{User: user, Password: password(user)}); err != nil {
+				t.Error(err)
+			}
+		}
+		for n := range byte(floodNetworks) {
+			logIn("mal", n)
+		}
+		logIn("ada", floodNetworks)
+		time.Sleep(10 * time.Minute) // puts all subnets into the first tier
+
+		directory.checked = make(chan string)
+		for n := range byte(floodNetworks) {
+			go logIn(fmt.Sprint("guess", n), n)
+			synctest.Wait()
+		}
+		go logIn("ada", floodNetworks)
+		synctest.Wait()
+		var order []string
+		for range floodNetworks + 1 {
+			order = append(order, <-directory.checked)
+		}
+		synctest.Wait()
+		if !slices.Contains(order[:3], "ada") {
+			t.Errorf("got the order %v, want ada after the running check and one turn of the others", order)
+		}
+	})
 }
 
 // cancelingDirectory ends a request while it checks the password, if the request's context has a cancelKey.
