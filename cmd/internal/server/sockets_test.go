@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -26,6 +27,17 @@ func TestSocketBudget_CoversAllClientPorts(t *testing.T) {
 		testutil.Eventually(t, "a connection at "+port, func() bool { return s.BudgetedSockets() == 1 })
 		conn.Close()
 		testutil.Eventually(t, "its removal at "+port, func() bool { return s.BudgetedSockets() == 0 })
+	}
+}
+
+func TestMaxConnections_LowerLimitIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	_, log := startLogged(t, map[string]string{
+		"limits.memory": "256MiB", "protocols.redis.allow_unencrypted": "true",
+		"protocols.redis.listen": testutil.ReserveAddress(t),
+	})
+	if got := strings.Count(log.String(), "allows fewer connections"); got != 1 {
+		t.Errorf("got %d such lines, want 1:\n%s", got, log)
 	}
 }
 
