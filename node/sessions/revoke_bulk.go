@@ -22,9 +22,9 @@ const (
 	revokeRoundSize = 10_000
 )
 
-// revokeSelected revokes the selected sessions that exist now, the caller's own last. meta is that of the result if
-// there are none. Only an admin's are revoked in rounds: for other callers, one privileged session must fail the whole
-// request.
+// revokeSelected revokes the selected sessions that exist now, the caller's own and its parent last. meta is that of
+// the result if there are none. Only an admin's are revoked in rounds: for other callers, one privileged session must
+// fail the whole request.
 func (s *RevocationService) revokeSelected(
 	ctx context.Context, p *access.Principal, meta session.ResponseMeta, selections ...fsm.Selection,
 ) (session.RevokeResult, error) {
@@ -34,7 +34,7 @@ func (s *RevocationService) revokeSelected(
 		switch {
 		case err != nil:
 			return session.RevokeResult{}, errPartlyRevoked(err, r.done.Count)
-		case id == p.Session().ID:
+		case id == p.Session().ID, id == p.Session().Parent:
 			own = append(own, id)
 		default:
 			ids = append(ids, id)
@@ -51,6 +51,9 @@ func (s *RevocationService) revokeSelected(
 	}
 	if err := r.revoke(ctx, ids); err != nil {
 		return session.RevokeResult{}, err
+	}
+	if slices.Contains(own, p.Session().Parent) {
+		own = []session.ID{p.Session().Parent} // the delegated session ends with it
 	}
 	if err := r.revoke(ctx, own); err != nil { // last: its key authorizes the other batches
 		return session.RevokeResult{}, err

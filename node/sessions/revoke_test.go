@@ -192,6 +192,26 @@ func TestRevokeSessions_BatchesCountDelegatedSessions(t *testing.T) {
 	}
 }
 
+// A delegated key ends with its parent, after which its holder could not retry.
+func TestRevokeSessions_EndsParentOfCallerLast(t *testing.T) {
+	t.Parallel()
+	for _, others := range []int{0, 10} { // with their delegated sessions, 10 need two entries
+		s := nodetest.New(t, nodetest.Options{})
+		parent := contract.Call{Key: s.AddUser(t, "ada", "ada-password")}
+		script, err := s.Delegate(t.Context(), parent, session.DelegationRequest{Label: "script"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		loginsWithDelegations(t, s, others, session.ProviderIdentity{Issuer: "https://id.example.org", Subject: "ada"})
+		want := s.SessionCount()
+		filter := session.Filter{User: "ada", Policy: "default"}
+		got, err := s.RevokeSessions(t.Context(), contract.Call{Key: script.Key}, filter)
+		if err != nil || got.Count != want || s.SessionCount() != 0 {
+			t.Errorf("got %d of %d sessions and %v; %d are left", got.Count, want, err, s.SessionCount())
+		}
+	}
+}
+
 // A bulk revocation takes several commands. When the quorum is lost, some are applied, some may be, and others were
 // never sent. The error must not claim that nothing was changed.
 func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {
