@@ -337,6 +337,41 @@ func TestRevalidation_SlowUserDelaysNoOther(t *testing.T) {
 	})
 }
 
+func TestRevalidation_UsersDivideOneShareOfFullDisk(t *testing.T) {
+	t.Parallel()
+	const sessions, shareBytes = 40, 20 * contract.MaxUserInfoBytes // fewer than 20 revalidations, which also have tokens
+	f := newFixture(t)
+	for range sessions {
+		f.logInAs("many")
+	}
+	f.must(f.service.Log.Advance(time.Second)) // the other user is due last
+	f.logInAs("other")
+	f.service.Log.LimitShares(shareBytes)
+	f.must(f.service.Log.Advance(interval))
+
+	claims := map[string]int{}
+	for range sessions {
+		due, _ := f.service.ClaimDueSessions(t.Context(), 1, nil)
+		for _, s := range due {
+			claims[s.User]++
+		}
+	}
+	if many, other := claims["corp.many"], claims["corp.other"]; many < 1 || many > 10 || other < 1 || other > 5 {
+		t.Errorf("got the claims %v, want up to half of the share for the first user, and a quarter for the other", claims)
+	}
+	if _, err := f.service.ClaimDueSessions(t.Context(), 1, nil); !errors.Is(err, contract.ErrNoSpace) {
+		t.Errorf("got %v, want %v", err, contract.ErrNoSpace)
+	}
+	if n := f.revalidateAfter(0); n != 0 || f.provider.Refreshes() != 0 {
+		t.Errorf("%d sessions were revalidated without space", n)
+	}
+
+	f.service.Log.LimitShares(0)
+	if n := f.revalidateAfter(0); n != sessions+1 {
+		t.Errorf("%d sessions were revalidated with space, want %d", n, sessions+1)
+	}
+}
+
 func TestRevalidation_PausesForAllWhenSeveralUsersFail(t *testing.T) {
 	t.Parallel()
 	const users, untilPause = 50, 33 // 32 run at once, and one starts between the first two failures

@@ -2,10 +2,13 @@ package idp
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // maxRevalidations is how many sessions are revalidated at once.
@@ -60,8 +63,12 @@ func (p *revalidationPool) startDue(ctx context.Context) {
 		return
 	}
 	due, err := p.service.ClaimDueSessions(ctx, free, slices.Collect(maps.Keys(p.running)))
+	if errors.Is(err, contract.ErrNoSpace) {
+		p.providers.warnings.Log(p.providers.config.Logger, slog.LevelWarn, "space",
+			"cannot revalidate sessions; they end within oidc.max_outage unless you free some space", slog.Any("error", err))
+	}
 	if err != nil {
-		return // the node is not ready, which it reports itself
+		return // a node that is not ready reports that itself
 	}
 	for _, s := range due {
 		p.running[s.User] = true

@@ -17,6 +17,8 @@ const (
 	MaxEmailBytes = 254
 	// MaxDisplayNameBytes bounds a user's full name.
 	MaxDisplayNameBytes = 256
+	// MaxUserInfoBytes bounds the groups, e-mail address and full name of a user together.
+	MaxUserInfoBytes = MaxGroupsBytes + MaxEmailBytes + MaxDisplayNameBytes
 	// GroupSeparator separates the names in a list of groups. No name contains it.
 	GroupSeparator = ","
 )

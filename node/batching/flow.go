@@ -14,16 +14,17 @@ import (
 
 // The groups of flows besides those of the applications.
 const (
-	groupRevocations = "revocations"  // logouts and revocations without an application's key
-	groupUnknownKeys = "unknown keys" // logouts with a key that this node does not know, which any client can send
-	groupLogins      = "logins"       // the steps of logins, which would otherwise each wait a turn of all active users
-	groupServices    = "services"     // the last step of the logins that a service sends, which can be many and large
-	groupRequests    = "requests"     // all other requests by REST, forward auth, pages and compatibility protocols
-	groupTouches     = "touches"      // in no queue; see TouchFlow
-	groupBarriers    = "barriers"     // in no queue; see BarrierFlow
-	groupCluster     = "cluster"      // the nodes' own writes, such as queued touches, and those of operators
-	groupBackground  = "background"   // the nodes' writes that an application causes: incidents and reclassification
-	groupExpensive   = "expensive"    // see WithExtraWork
+	groupRevocations   = "revocations"   // logouts and revocations without an application's key
+	groupUnknownKeys   = "unknown keys"  // logouts with a key that this node does not know, which any client can send
+	groupLogins        = "logins"        // the steps of logins, which would otherwise each wait a turn of all active users
+	groupServices      = "services"      // the last step of the logins that a service sends, which can be many and large
+	groupRequests      = "requests"      // all other requests by REST, forward auth, pages and compatibility protocols
+	groupTouches       = "touches"       // in no queue; see TouchFlow
+	groupBarriers      = "barriers"      // in no queue; see BarrierFlow
+	groupRevalidations = "revalidations" // in no queue; see RevalidationFlow
+	groupCluster       = "cluster"       // the nodes' own writes, such as queued touches, and those of operators
+	groupBackground    = "background"    // the nodes' writes that an application causes: incidents and reclassification
+	groupExpensive     = "expensive"     // see WithExtraWork
 )
 
 // The causes of the revocations that have flows of their own, which the requests with a user's valid keys cannot fill.
@@ -96,6 +97,15 @@ func TimestampFlow(application fsm.KeyOwner) Flow {
 func BarrierFlow(user string) Flow {
 	return Flow{Group: groupBarriers, Owner: fsm.KeyOwner{Name: user}}
 }
+
+// RevalidationFlow returns the flow that is charged for the space of the revalidations of a user's sessions at an
+// identity provider. All users divide one share, because their idle sessions would otherwise fill any reserve.
+func RevalidationFlow(user string) Flow {
+	return Flow{Group: groupRevalidations, Owner: fsm.KeyOwner{Name: user}, Subgroup: "identity providers"}
+}
+
+// RecheckFlow returns the flow that is charged for the space of the rechecks of all directories' users.
+func RecheckFlow() Flow { return Flow{Group: groupRevalidations} }
 
 // applicationRevocationFlow returns the flow of an application's deletions. They can be expensive, and the leader holds
 // back whole groups for that, so no other caller's logouts are in their group.

@@ -44,6 +44,9 @@ type Log struct {
 	workNS       atomic.Int64
 	sheds        atomic.Pointer[func(*fsmpb.Command) bool] // nil = none
 
+	shares     batching.EntryShares
+	shareBytes atomic.Int64 // see LimitShares
+
 	entry   sync.Mutex // held while an entry is applied
 	members []session.Member
 }
@@ -223,11 +226,23 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 // Admit implements wiring.Log.
 func (l *Log) Admit(ctx context.Context, f batching.Flow) error { return l.outbox.Admit(ctx, f) }
 
-// TakeShare implements wiring.Log. The log has unlimited space.
-func (l *Log) TakeShare(batching.Flow, int64) bool { return true }
+// LimitShares makes CheckSpace fail, and TakeShare give each flow a share of that many bytes, as a log does that is
+// short of space. 0 ends that. Submit is not affected.
+func (l *Log) LimitShares(bytes int64) { l.shareBytes.Store(bytes) }
+
+// TakeShare implements wiring.Log.
+func (l *Log) TakeShare(f batching.Flow, bytes int64) bool {
+	limit := l.shareBytes.Load()
+	return limit == 0 || l.shares.Take(f, bytes, limit)
+}
 
 // CheckSpace implements wiring.Log.
-func (l *Log) CheckSpace() error { return nil }
+func (l *Log) CheckSpace() error {
+	if l.shareBytes.Load() != 0 {
+		return contract.ErrNoSpace
+	}
+	return nil
+}
 
 // RunAtBarrier implements wiring.Log.
 func (l *Log) RunAtBarrier(_ context.Context, f func()) error {

@@ -90,6 +90,25 @@ func (f recheckFixture) wantEnded(cause string, calls ...contract.Call) {
 	})
 }
 
+func TestRecheck_PausesWithoutShareOfFullDisk(t *testing.T) {
+	t.Parallel()
+	f := newRecheckFixture(t, recheckInterval)
+	f.server.Log.LimitShares(1)
+	f.pass(recheckInterval)
+	f.directory.err = auth.ErrRejected
+	f.want("advance", f.server.Log.Advance(recheckInterval), nil)
+	if err := f.server.RecheckDueUsers(t.Context()); !errors.Is(err, contract.ErrNoSpace) {
+		t.Errorf("got %v, want %v", err, contract.ErrNoSpace)
+	}
+	_, err := f.s.Peek(t.Context(), f.browser)
+	f.want("a check during the pause", err, nil)
+
+	f.server.Log.LimitShares(0)
+	f.want("recheck", f.server.RecheckDueUsers(t.Context()), nil)
+	_, err = f.s.Peek(t.Context(), f.browser)
+	f.want("a check after the pause", err, session.ErrUnauthenticated())
+}
+
 func TestRecheck_ConfirmedUserKeepsSessionsAndLosesRights(t *testing.T) {
 	t.Parallel()
 	f := newRecheckFixture(t, recheckInterval)

@@ -2,11 +2,13 @@ package sessions
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -20,6 +22,10 @@ type RevalidationService struct {
 
 // ClaimDueSessions returns up to limit sessions that their identity provider must confirm, as fsm.Machine.DueSessions
 // does. It returns none unless this node holds their core.TaskLease. It writes nothing while no session is due.
+//
+// While the log is short of space, it skips the users who have used their share of it, and returns contract.ErrNoSpace
+// if it finds only such users. A share is taken here, because a result may hold the only valid refresh token, and must
+// not be rejected.
 func (s *RevalidationService) ClaimDueSessions(
 	ctx context.Context, limit int, exceptUsers []string,
 ) ([]contract.ProviderSession, error) {
@@ -29,7 +35,37 @@ func (s *RevalidationService) ClaimDueSessions(
 	if held, err := s.lease.Hold(ctx); !held {
 		return nil, err
 	}
-	return s.fsm.DueSessions(s.core.NowMS(), limit, exceptUsers), nil // includes the results of the previous holder
+	return s.dueSessionsWithShare(limit, exceptUsers) // includes the results of the previous holder
+}
+
+// maxSearchesForShare bounds the work of a claim while hardly any user has a share left.
+const maxSearchesForShare = 16
+
+func (s *RevalidationService) dueSessionsWithShare(
+	limit int, exceptUsers []string,
+) (claimed []contract.ProviderSession, err error) {
+	exceptUsers = slices.Clone(exceptUsers)
+	for range maxSearchesForShare {
+		due := s.fsm.DueSessions(s.core.NowMS(), limit, exceptUsers)
+		if len(due) == 0 {
+			break
+		}
+		for _, one := range due {
+			if err = s.core.TakeShareOfReserve(batching.RevalidationFlow(one.User), revalidationBytes(one)); err == nil {
+				claimed = append(claimed, one)
+			}
+			exceptUsers = append(exceptUsers, one.User)
+		}
+		if len(claimed) > 0 {
+			return claimed, nil
+		}
+	}
+	return nil, err
+}
+
+// revalidationBytes estimates the two writes of a revalidation. Both have the tokens, and the second has the claims.
+func revalidationBytes(s contract.ProviderSession) int64 {
+	return int64(2*len(s.Tokens) + contract.MaxUserInfoBytes)
 }
 
 var refusals = map[contract.Refusal]fsmpb.RevalidateSession_Refusal{

@@ -11,7 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -63,7 +65,7 @@ func (r *Rechecks) RunRechecks(ctx context.Context) {
 }
 
 // RecheckDueUsers rechecks the users who are due now, unless another node does. It returns an error only if the log is
-// unavailable.
+// unavailable, or if it is short of space and the rechecks have used their share.
 func (r *Rechecks) RecheckDueUsers(ctx context.Context) error {
 	for _, d := range r.directories {
 		if err := d.recheckDueUsers(ctx); err != nil {
@@ -76,7 +78,7 @@ func (r *Rechecks) RecheckDueUsers(ctx context.Context) error {
 func (r *directoryRechecks) run(ctx context.Context) {
 	for {
 		if err := r.recheckDueUsers(ctx); err != nil && ctx.Err() == nil {
-			r.warn("cannot record the rechecks of directory users; they are repeated", err)
+			r.warn("cannot revalidate the users of a directory, because the log takes no results; it is repeated", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -94,6 +96,9 @@ func (r *directoryRechecks) recheckDueUsers(ctx context.Context) error {
 		}
 		for _, user := range users {
 			if held, err := r.lease.Hold(ctx); !held {
+				return err
+			}
+			if err := r.core.TakeShareOfReserve(batching.RecheckFlow(), contract.MaxUserInfoBytes); err != nil {
 				return err
 			}
 			if err := r.record(ctx, r.recheck(ctx, user)); err != nil {

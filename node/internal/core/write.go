@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,6 +24,16 @@ func (c *Core) Write(ctx context.Context, command *fsmpb.Command) (session.Respo
 		return session.ResponseMeta{}, err
 	}
 	return c.ResponseMetaForWrite(index), nil
+}
+
+// TakeShareOfReserve charges a flow for writes that this node is about to make by itself, and that the log will not
+// limit. It charges nothing while the log accepts new data. It returns the error of Log.CheckSpace if the flow has used
+// its share.
+func (c *Core) TakeShareOfReserve(f batching.Flow, bytes int64) error {
+	if full := c.log.CheckSpace(); full != nil && !c.log.TakeShare(f, bytes) {
+		return full
+	}
+	return nil
 }
 
 // WriteUnlessExists submits a command that creates something, within the request timeout. CodeExists counts as success.
