@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -55,6 +57,44 @@ func TestFullDisk_SingleNodeServesReads(t *testing.T) {
 
 	free.Store(empty)
 	testutil.Eventually(t, "logins succeed again", logIn)
+}
+
+// Ticks are in no caller's share, and an application can make a key expire in every moment.
+func TestFullDisk_ExpiryTakesFewEntries(t *testing.T) {
+	t.Parallel()
+	const keys, spacingMS, minTickInterval = 200, 10, 400 * time.Millisecond
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	registry := prometheus.NewRegistry()
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		config.Cluster.Faults.FreeBytes, config.Registerer = free.Load, registry
+	})
+	shop := c.namedApplication(t, "shop")(0)
+	var set, expire contract.Transaction
+	for n := range keys {
+		key, ttl := strconv.Itoa(n), strconv.Itoa((n+1)*spacingMS)
+		set.Commands = append(set.Commands, contract.Command{Name: "set", Args: []string{key, "v"}})
+		expire.Commands = append(expire.Commands, contract.Command{Name: "pexpire", Args: []string{key, ttl}})
+	}
+	if err := shop.Exec(t.Context(), []contract.Transaction{set})[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	free.Store(15 << 20)
+	testutil.Eventually(t, "a rejected write", func() bool { return execCommand(t, shop, "set", "other", "v") != nil })
+
+	began, before := time.Now(), series(t, registry, "hydrastore_ticks_total", "")
+	if err := shop.Exec(t.Context(), []contract.Transaction{expire})[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	exists := contract.Transaction{Commands: []contract.Command{{Name: "exists", Args: []string{strconv.Itoa(keys - 1)}}}}
+	testutil.Eventually(t, "the expiry of the last key", func() bool {
+		result := shop.Exec(t.Context(), []contract.Transaction{exists})[0]
+		return result.Err == nil && result.Replies[0].Int == 0
+	})
+	ticks := series(t, registry, "hydrastore_ticks_total", "") - before
+	if limit := float64(time.Since(began)/minTickInterval) + 1; ticks > limit {
+		t.Errorf("got %v ticks, want at most %v", ticks, limit)
+	}
 }
 
 const auditDiskBytes = 1 << 30

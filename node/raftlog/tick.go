@@ -18,6 +18,9 @@ const (
 	// backlogTickInterval by enough to commit an entry on a busy disk; otherwise every reader would wait during a mass
 	// expiry.
 	maxOverdue = 600 * time.Millisecond
+	// fullDiskTickDelay is how long a deadline waits for its entry while no quorum has disk space. These entries are in no
+	// caller's share of the reserve. With tickInterval and a commit, it stays within maxOverdue.
+	fullDiskTickDelay = 400 * time.Millisecond
 )
 
 // expiryTickLoop writes an entry that advances time whenever a deadline is due and no other entry has passed it, and
@@ -38,10 +41,14 @@ func (l *leader) expiryTickLoop(ctx context.Context, epoch uint64) {
 	}
 }
 
-// isExpiryDue reports whether leader time has passed the deadline of a stored session.
+// isExpiryDue reports whether leader time has passed the deadline of a stored session, on nearly full disks by
+// fullDiskTickDelay.
 func (l *leader) isExpiryDue(epoch uint64) bool {
 	now, ok := l.leaderTimeMS(epoch)
 	deadline, exists := l.log.machine.NextDeadlineMS()
+	if l.log.checkQuorumHasSpace() != nil {
+		now -= fullDiskTickDelay.Milliseconds()
+	}
 	return ok && exists && deadline <= now
 }
 
