@@ -30,6 +30,8 @@ const (
 	SubmitResponse_OUTCOME_APPLIED     SubmitResponse_Outcome = 1 // index and results are set
 	SubmitResponse_OUTCOME_REJECTED    SubmitResponse_Outcome = 2 // the batch is certainly not in the log of this epoch
 	SubmitResponse_OUTCOME_UNKNOWN     SubmitResponse_Outcome = 3 // leadership was lost while the batch was in flight
+	// The batch is applied. Its results are large, and the origin gets them from its own log.
+	SubmitResponse_OUTCOME_RESULTS_OMITTED SubmitResponse_Outcome = 4
 )
 
 // Enum value maps for SubmitResponse_Outcome.
@@ -39,12 +41,14 @@ var (
 		1: "OUTCOME_APPLIED",
 		2: "OUTCOME_REJECTED",
 		3: "OUTCOME_UNKNOWN",
+		4: "OUTCOME_RESULTS_OMITTED",
 	}
 	SubmitResponse_Outcome_value = map[string]int32{
-		"OUTCOME_UNSPECIFIED": 0,
-		"OUTCOME_APPLIED":     1,
-		"OUTCOME_REJECTED":    2,
-		"OUTCOME_UNKNOWN":     3,
+		"OUTCOME_UNSPECIFIED":     0,
+		"OUTCOME_APPLIED":         1,
+		"OUTCOME_REJECTED":        2,
+		"OUTCOME_UNKNOWN":         3,
+		"OUTCOME_RESULTS_OMITTED": 4,
 	}
 )
 
@@ -83,10 +87,11 @@ type SubmitRequest struct {
 	Number      uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`           // sequence number of the batch at its origin
 	// The lower sequence numbers whose outcome the origin still awaits. The leader may forget all other lower ones.
 	Pending       []uint64 `protobuf:"varint,4,rep,packed,name=pending,proto3" json:"pending,omitempty"`
-	Commands      uint32   `protobuf:"varint,5,opt,name=commands,proto3" json:"commands,omitempty"`           // number of commands in the batch
-	Batch         []byte   `protobuf:"bytes,6,opt,name=batch,proto3" json:"batch,omitempty"`                  // an encoded fsm Batch, copied into the log entry unchanged
-	Group         string   `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                  // the group of flows whose share of the leader's queue the batch uses
-	WorkNs        int64    `protobuf:"varint,8,opt,name=work_ns,json=workNs,proto3" json:"work_ns,omitempty"` // the declared work of its commands
+	Commands      uint32   `protobuf:"varint,5,opt,name=commands,proto3" json:"commands,omitempty"`                       // number of commands in the batch
+	Batch         []byte   `protobuf:"bytes,6,opt,name=batch,proto3" json:"batch,omitempty"`                              // an encoded fsm Batch, copied into the log entry unchanged
+	Group         string   `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                              // the group of flows whose share of the leader's queue the batch uses
+	WorkNs        int64    `protobuf:"varint,8,opt,name=work_ns,json=workNs,proto3" json:"work_ns,omitempty"`             // the declared work of its commands
+	AllResults    bool     `protobuf:"varint,9,opt,name=all_results,json=allResults,proto3" json:"all_results,omitempty"` // the response must not be OUTCOME_RESULTS_OMITTED
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -175,6 +180,13 @@ func (x *SubmitRequest) GetWorkNs() int64 {
 		return x.WorkNs
 	}
 	return 0
+}
+
+func (x *SubmitRequest) GetAllResults() bool {
+	if x != nil {
+		return x.AllResults
+	}
+	return false
 }
 
 // SubmitResponse reports the outcome of a batch.
@@ -909,7 +921,7 @@ var File_nodepb_node_proto protoreflect.FileDescriptor
 
 const file_nodepb_node_proto_rawDesc = "" +
 	"\n" +
-	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\xda\x01\n" +
+	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\xfb\x01\n" +
 	"\rSubmitRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
@@ -918,16 +930,19 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\bcommands\x18\x05 \x01(\rR\bcommands\x12\x14\n" +
 	"\x05batch\x18\x06 \x01(\fR\x05batch\x12\x14\n" +
 	"\x05group\x18\a \x01(\tR\x05group\x12\x17\n" +
-	"\awork_ns\x18\b \x01(\x03R\x06workNs\"\xea\x01\n" +
+	"\awork_ns\x18\b \x01(\x03R\x06workNs\x12\x1f\n" +
+	"\vall_results\x18\t \x01(\bR\n" +
+	"allResults\"\x87\x02\n" +
 	"\x0eSubmitResponse\x12D\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2*.hydrastore.node.v1.SubmitResponse.OutcomeR\aoutcome\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
-	"\aresults\x18\x03 \x03(\fR\aresults\"b\n" +
+	"\aresults\x18\x03 \x03(\fR\aresults\"\x7f\n" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOUTCOME_APPLIED\x10\x01\x12\x14\n" +
 	"\x10OUTCOME_REJECTED\x10\x02\x12\x13\n" +
-	"\x0fOUTCOME_UNKNOWN\x10\x03\"&\n" +
+	"\x0fOUTCOME_UNKNOWN\x10\x03\x12\x1b\n" +
+	"\x17OUTCOME_RESULTS_OMITTED\x10\x04\"&\n" +
 	"\x10ReadIndexRequest\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\"X\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +

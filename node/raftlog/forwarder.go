@@ -17,6 +17,9 @@ import (
 const (
 	// submitTimeout limits one submit RPC. The batch is then resubmitted under the same number.
 	submitTimeout = 2 * time.Second
+	// localResultsWait is how long a node waits to apply a batch whose results the leader has omitted. It then requests
+	// them, because a reply may hold the only copy of a value.
+	localResultsWait = time.Second
 	// retryMin and retryMax bound the backoff between retries.
 	retryMin = 2 * time.Millisecond
 	retryMax = 50 * time.Millisecond
@@ -72,7 +75,12 @@ func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Lea
 	request := f.buildRequest(a)
 	uncertain := false
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
+		wait := pause
 		switch f.submit(lead, a, request) {
+		case statusResultsOmitted:
+			uncertain = true // a rejected retry says nothing about the applied batch
+			request.AllResults = true
+			wait = localResultsWait
 		case statusResultsTooLarge:
 			return f.awaitLocalResults(a)
 		case statusUnknown:
@@ -86,7 +94,7 @@ func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Lea
 		select {
 		case <-a.pending.Done():
 			return a.outcome
-		case <-time.After(pause):
+		case <-time.After(wait):
 		case <-f.log.stopped:
 			f.tracker.fail(a, contract.ErrOutcomeUnknown())
 			return a.outcome
@@ -112,6 +120,7 @@ const (
 	statusRejected                                 // this request did not append the batch
 	statusUnknown                                  // it may be in the log
 	statusApplied                                  // the commands have completed
+	statusResultsOmitted                           // it is applied, and the leader sends its results on request
 	statusResultsTooLarge                          // it is applied, but the leader cannot send its results
 )
 
@@ -149,6 +158,8 @@ func (f *batchForwarder) handleResponse(a *batchSubmitAttempt, r *nodepb.SubmitR
 	switch r.Outcome {
 	case nodepb.SubmitResponse_OUTCOME_REJECTED:
 		return statusRejected
+	case nodepb.SubmitResponse_OUTCOME_RESULTS_OMITTED:
+		return statusResultsOmitted
 	case nodepb.SubmitResponse_OUTCOME_APPLIED:
 		results := make([]*fsmpb.Result, len(r.Results))
 		for i, encoded := range r.Results {

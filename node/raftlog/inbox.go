@@ -47,6 +47,19 @@ func (s *batchSubmission) isRejected() bool {
 	}
 }
 
+// smallResultsBytes is the size up to which the leader always sends the results of a batch: a few packets.
+const smallResultsBytes = 4 << 10
+
+// hasLargeResults reports whether the results of a completed batch exceed both smallResultsBytes and the batch itself.
+// Admission and flow control bound the bytes of commands, but a short command can return megabytes.
+func (s *batchSubmission) hasLargeResults() bool {
+	bytes := 0
+	for _, result := range s.results {
+		bytes += result.SizeVT()
+	}
+	return bytes > max(smallResultsBytes, len(s.encoded))
+}
+
 // originDedupState is the leader's record of one node's batches in the current Raft term, for deduplicating retries.
 type originDedupState struct {
 	incarnation uint64

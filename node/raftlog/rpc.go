@@ -56,6 +56,9 @@ func (l *Log) handleSubmit(ctx context.Context, from cluster.Identity, payload [
 	case <-l.stopped:
 		return nil, errNotLeading
 	}
+	if !request.AllResults && item.hasLargeResults() {
+		return proto.Marshal(&nodepb.SubmitResponse{Outcome: nodepb.SubmitResponse_OUTCOME_RESULTS_OMITTED})
+	}
 	response := &nodepb.SubmitResponse{Outcome: item.outcome, Index: item.index}
 	for _, result := range item.results {
 		encoded, err := result.MarshalVT()

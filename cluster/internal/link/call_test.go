@@ -249,6 +249,32 @@ func TestCall_PropagatesCancellation(t *testing.T) {
 	}
 }
 
+// On a slow network, such responses would queue up in memory, and delay all others.
+func TestCall_OmitsResponseToCanceledCall(t *testing.T) {
+	t.Parallel()
+	const calls, responseBytes = 10, 100_000
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
+		"echo": echo,
+		"late": func(ctx context.Context, _ link.Identity, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return make([]byte, responseBytes), nil
+		},
+	})
+	for range calls {
+		ctx, cancel := context.WithCancel(bounded(t))
+		go func() { _, _ = c.Call(ctx, s.Addr(), link.PurposeRPC, "late", nil) }()
+		testutil.Eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
+		cancel()
+		testutil.Eventually(t, "the handler ends", func() bool { return s.Stats().HandlersRunning == 0 })
+	}
+	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.Stats().BytesRead; got >= responseBytes {
+		t.Errorf("the caller has read %d bytes, want less than one response", got)
+	}
+}
+
 func TestCall_CanceledContextSendsNothing(t *testing.T) {
 	t.Parallel()
 	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})

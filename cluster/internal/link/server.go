@@ -86,7 +86,10 @@ func (s *serverConn) handleRequest(f frame) error {
 	ctx, cancel := handlerContext(remaining)
 	code, err := s.registerCall(f.id, cancel)
 	if err == nil && code == "" {
-		go s.runHandler(ctx, f.id, h, payload)
+		go func() {
+			defer cancel()
+			s.runHandler(ctx, f.id, h, payload)
+		}()
 		return nil
 	}
 	cancel()
@@ -127,12 +130,12 @@ func (s *serverConn) runHandler(ctx context.Context, id uint64, h Handler, paylo
 	n.handlersActive.Add(1)
 	response, err := h(ctx, s.from, payload)
 	n.handlersActive.Add(-1)
-	s.cancelCall(id)
-	s.reply(id, response, err)
+	s.reply(ctx, id, response, err)
 }
 
 // reply queues the response of call id, waiting for buffer space while the connection is open, and removes the call.
-func (s *serverConn) reply(id uint64, response []byte, err error) {
+// If the caller has left by then, it gets the error of ctx instead: its further calls would outrun a slow network.
+func (s *serverConn) reply(ctx context.Context, id uint64, response []byte, err error) {
 	if err == nil && frameHeaderBytes+len(response) > s.link.cfg.MaxFrameBytes {
 		err = NewCallError(CodeReplyTooLarge, fmt.Sprintf("the response has %d bytes", len(response)))
 	}
@@ -141,6 +144,9 @@ func (s *serverConn) reply(id uint64, response []byte, err error) {
 	defer s.removeCall(id)
 	if !s.awaitBufferSpace() {
 		return
+	}
+	if err == nil && !s.closing { // closing also cancels the calls whose callers still wait
+		err = ctx.Err()
 	}
 	before := len(s.buf)
 	if err == nil {
