@@ -26,15 +26,16 @@ func newOutbox(l batching.Limits, deliver func(*batching.Batch)) *batching.Comma
 }
 
 // write returns a command of about the given size for a flow such as "requests/ann", or "requests/ann@web" with a
-// service's policy.
+// service's policy. A cause follows after "#".
 func write(flow string, bytes int) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: &fsmpb.Chunk{Owner: []byte(flow), Data: make([]byte, bytes)}}}
 }
 
 func flowOfWrite(c *fsmpb.Command) batching.Flow {
-	group, owner, _ := strings.Cut(string(c.GetChunk().GetOwner()), "/")
+	flow, cause, _ := strings.Cut(string(c.GetChunk().GetOwner()), "#")
+	group, owner, _ := strings.Cut(flow, "/")
 	name, policy, _ := strings.Cut(owner, "@")
-	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: name}, Subgroup: policy}
+	return batching.Flow{Group: group, Owner: fsm.KeyOwner{Name: name}, Subgroup: policy, Cause: cause}
 }
 
 // The commands that were admitted before the check failed could still fill a node's memory.
@@ -205,6 +206,28 @@ func TestOutbox_UsersOfOneServiceShareOneTurn(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 	})
+}
+
+// The holder of a stolen key must not delay the revocation for its reuse with the user's own writes.
+func TestOutbox_CauseHasTurnBesideItsOwner(t *testing.T) {
+	t.Parallel()
+	for _, flow := range []string{"revocations/ann", "revocations/ann@web"} {
+		synctest.Test(t, func(t *testing.T) {
+			limits := defaultLimits()
+			limits.BatchesInFlight, limits.BatchCommands = 1, 1
+			o := newOutbox(limits, newSlowLog().deliver)
+			for range 100 {
+				go func() { _, _, _ = o.Submit(t.Context(), write(flow, 10)) }()
+			}
+			synctest.Wait()
+			began := time.Now()
+			_, _, err := o.Submit(t.Context(), write(flow+"#key reuse", 10))
+			if took := time.Since(began); err != nil || took > 10*time.Millisecond {
+				t.Errorf("%s: a write of 2 ms took %v and returned %v, want no wait for the backlog", flow, took, err)
+			}
+			time.Sleep(time.Second)
+		})
+	}
 }
 
 func TestOutbox_RejectsInvalidCommand(t *testing.T) {

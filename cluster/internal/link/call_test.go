@@ -275,6 +275,26 @@ func TestCall_OmitsResponseToCanceledCall(t *testing.T) {
 	}
 }
 
+func TestCall_GetsResponseOfHandlerThatCloseHasCanceled(t *testing.T) {
+	t.Parallel()
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
+		"late": func(ctx context.Context, _ link.Identity, payload []byte) ([]byte, error) {
+			<-ctx.Done()
+			return payload, nil
+		},
+	})
+	result := make(chan error, 1)
+	go func() {
+		_, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "late", nil)
+		result <- err
+	}()
+	testutil.Eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
+	s.Close()
+	if err := <-result; err != nil {
+		t.Errorf("got %v, want the response", err)
+	}
+}
+
 func TestCall_CanceledContextSendsNothing(t *testing.T) {
 	t.Parallel()
 	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
