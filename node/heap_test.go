@@ -44,28 +44,32 @@ func freeUntilRejected(t *testing.T, k contract.Keyspace) bool {
 
 func TestDefragBacklog_RejectsOnlyWritesOfItsCause(t *testing.T) {
 	t.Parallel()
-	for name, store := range map[string]storelog.Store{"raft": nil, "external store": memory.New(time.Now)} {
+	for name, hasStore := range map[string]bool{"raft": false, "external store": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkDefragBacklog(t, store)
+			checkDefragBacklog(t, hasStore)
 		})
 	}
 }
 
-func checkDefragBacklog(t *testing.T, store storelog.Store) {
+func checkDefragBacklog(t *testing.T, hasStore bool) {
 	var gapBytes atomic.Int64
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		config.MemoryBytes = 256 << 20
 		config.HeapGapBytes = gapBytes.Load
-		config.Store = store
+		if hasStore {
+			config.Store = memory.New(config.Clock.Wall)
+		}
 	})
 	shop, blog := c.namedApplication(t, "shop")(0), c.namedApplication(t, "blog")(0)
-	for range 10 { // a pass over these takes several entries
+	for range 10 { // a pass over these takes hundreds of entries
 		if err := execCommand(t, shop, "rpush", make([]string, 20_000)...); err != nil {
 			t.Fatal(err)
 		}
 	}
 
+	// A pass gets a share of the elapsed time. With a running clock it would keep up with the writes of a slow machine.
+	freezeTogether(c.clocks)
 	gapBytes.Store(80 << 20)
 	testutil.Eventually(t, "other commands between two rejected writes", func() error {
 		if !freeUntilRejected(t, shop) {
