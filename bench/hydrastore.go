@@ -113,7 +113,7 @@ func (t *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, f
 	}
 	peers := make([]string, n)
 	for i := range peers {
-		if peers[i], err = t.delayed(ctx, all[n+i]); err != nil {
+		if peers[i], err = t.relayed(ctx, all[n+i]); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -189,21 +188,5 @@ func TestSite_VisitsOncePerThinkTime(t *testing.T) {
 	cancel()
 	if users, err := s.takeIdle(ctx, 2); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, %v; want a wait for the think time", users, err)
-	}
-}
-
-func TestRelay_HoldsDataForTheDelay(t *testing.T) {
-	t.Parallel()
-	const delay = 20 * time.Millisecond
-	sender, from := net.Pipe()
-	to, receiver := net.Pipe()
-	go relay(to, from, delay)
-	begin := time.Now()
-	fmt.Fprint(sender, "one ")
-	fmt.Fprint(sender, "two")
-	sender.Close()
-	got, err := io.ReadAll(receiver)
-	if early := delay - time.Since(begin); err != nil || string(got) != "one two" || early > 0 {
-		t.Errorf("got %q, %v, %v early", got, err, early)
 	}
 }

@@ -90,6 +90,7 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 			fmt.Fprintf(progress, "%s: %s\n", c.name, name)
 			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name], MemoryMiB: cmp.Or(c.memoryMiB, defaultMemoryMiB)}
 			limited := l.withMemory(row.MemoryMiB)
+			limited.linkMbps = c.linkMbps
 			if c.behindProxy {
 				limited.settings = append(limited.settings, "--api-trusted-proxies=127.0.0.1/32")
 			}

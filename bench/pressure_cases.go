@@ -25,6 +25,7 @@ type pressureCase struct {
 	connections int  // over all servers
 	noControl   bool // Redis cannot be the control
 	memoryMiB   int  // limits.memory; 0 = defaultMemoryMiB
+	linkMbps    int  // see testbed.linkMbps
 	behindProxy bool // the nodes trust 127.0.0.1 as a proxy, from which the bystanders connect, too
 	withSockets bool // the peak memory is that of peakWithSockets
 	prepare     func(context.Context, *target) (callerFactory, error)
@@ -54,6 +55,8 @@ func pressureCases() []pressureCase {
 		{name: "patterns", connections: 12, prepare: patterns},
 		{name: "nested-values", connections: 12, prepare: nestedValues},
 		{name: "large-values", connections: 12, prepare: largeValues},
+		{name: "slow-link-values", connections: 12, noControl: true, linkMbps: 100, prepare: largeValues},
+		{name: "slow-link-results", connections: 12, noControl: true, linkMbps: 100, prepare: largeResults},
 		{name: "fragmentation", connections: 3, noControl: true, prepare: fragmentation},
 		{name: "session-fragmentation", connections: 1, noControl: true, prepare: sessionFragmentation},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
@@ -290,6 +293,13 @@ func largeValues(_ context.Context, p *target) (callerFactory, error) {
 	value := make([]byte, 4<<20)
 	_, _ = rand.Read(value) // never fails
 	return pipelines(p, encodeCommand("SET", "blob", string(value))), nil
+}
+
+// largeResults sends small writes with replies of 4 MB through a follower.
+func largeResults(ctx context.Context, p *target) (callerFactory, error) {
+	err := fillCollection(ctx, p, 1, "SETRANGE", "blob", func(int) []any { return []any{4_000_000, "x"} })
+	writes := pipelines(p, encodeCommand("GETEX", "blob", "EX", ttlSeconds))
+	return func(int) *caller { return writes(slowNode) }, err
 }
 
 // fragmentation fills one size class of Go's allocator after the other, and keeps one value of each span. A pass of

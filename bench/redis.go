@@ -24,7 +24,7 @@ func (t *testbed) redis(ctx context.Context, p *target) error {
 	if err != nil {
 		return err
 	}
-	master, err := t.delayed(ctx, addresses[0])
+	master, err := t.relayed(ctx, addresses[0])
 	if err != nil {
 		return err
 	}

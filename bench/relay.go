@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"context"
 	"net"
+	"sync"
 	"time"
 )
 
-// delayed returns an address at which other servers reach the given one with the testbed's added RTT. The relay runs in
-// this process, so its CPU time is not measured. It stops listening when ctx is done.
-func (t *testbed) delayed(ctx context.Context, address string) (string, error) {
-	if t.rtt == 0 {
+// relayed returns an address at which other servers reach the given one with the testbed's RTT and bandwidth. The relay
+// runs in this process, so its CPU time is not measured. It stops listening when ctx is done.
+func (t *testbed) relayed(ctx context.Context, address string) (string, error) {
+	if t.rtt == 0 && t.linkMbps == 0 {
 		return address, nil
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
@@ -18,6 +19,8 @@ func (t *testbed) delayed(ctx context.Context, address string) (string, error) {
 		return "", err
 	}
 	context.AfterFunc(ctx, func() { listener.Close() })
+	inbound := &link{delay: t.rtt / 2, mbps: t.linkMbps}
+	outbound := &link{delay: t.rtt / 2, mbps: t.linkMbps}
 	go func() {
 		for {
 			caller, err := listener.Accept()
@@ -29,20 +32,46 @@ func (t *testbed) delayed(ctx context.Context, address string) (string, error) {
 				caller.Close() // the server is not listening yet, and the caller retries
 				continue
 			}
-			go relay(callee, caller, t.rtt/2)
-			go relay(caller, callee, t.rtt/2)
+			go inbound.relay(callee, caller)
+			go outbound.relay(caller, callee)
 		}
 	}()
 	return listener.Addr().String(), nil
 }
 
-// relay copies one direction of a connection and closes to at the end. Chunks are delayed concurrently, as on a wire.
-func relay(to, from net.Conn, delay time.Duration) {
-	const maxChunks, maxChunkBytes = 1024, 64 << 10
-	type chunk struct {
-		data []byte
-		due  time.Time
+// link is one direction of all connections to a server. They share its bandwidth.
+type link struct {
+	delay time.Duration
+	mbps  int // megabits per second; 0 = unlimited
+
+	mu        sync.Mutex
+	busyUntil time.Time
+}
+
+// transmit queues n bytes, and returns the time at which the last of them has left the sender.
+func (l *link) transmit(n int) time.Time {
+	now := time.Now()
+	if l.mbps == 0 {
+		return now
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.busyUntil.Before(now) {
+		l.busyUntil = now
+	}
+	l.busyUntil = l.busyUntil.Add(time.Duration(8*n) * time.Microsecond / time.Duration(l.mbps))
+	return l.busyUntil
+}
+
+// chunk is data in flight on a link.
+type chunk struct {
+	data []byte
+	due  time.Time
+}
+
+// relay copies one direction of a connection and closes to at the end. Chunks are delayed concurrently, as on a wire.
+func (l *link) relay(to, from net.Conn) {
+	const maxChunks = 1024
 	defer to.Close()
 	timer, err := newPreciseTimer()
 	if err != nil {
@@ -50,17 +79,7 @@ func relay(to, from net.Conn, delay time.Duration) {
 	}
 	defer timer.Close()
 	inFlight := make(chan chunk, maxChunks)
-	go func() {
-		defer close(inFlight)
-		buffer := make([]byte, maxChunkBytes)
-		for {
-			n, err := from.Read(buffer)
-			if err != nil {
-				return
-			}
-			inFlight <- chunk{due: time.Now().Add(delay), data: bytes.Clone(buffer[:n])}
-		}
-	}()
+	go l.readChunks(inFlight, from)
 	for c := range inFlight {
 		err := timer.sleepUntil(c.due)
 		if err == nil {
@@ -69,5 +88,24 @@ func relay(to, from net.Conn, delay time.Duration) {
 		if err != nil {
 			from.Close() // ends the reader
 		}
+	}
+}
+
+// readChunks closes inFlight at the first error. A sender that exceeds the bandwidth waits, as it would for TCP.
+func (l *link) readChunks(inFlight chan<- chunk, from net.Conn) {
+	const (
+		maxChunkBytes = 64 << 10
+		maxQueueDelay = 5 * time.Millisecond // keeps the link busy although this goroutine wakes late
+	)
+	defer close(inFlight)
+	buffer := make([]byte, maxChunkBytes)
+	for {
+		n, err := from.Read(buffer)
+		if err != nil {
+			return
+		}
+		sent := l.transmit(n)
+		inFlight <- chunk{due: sent.Add(l.delay), data: bytes.Clone(buffer[:n])}
+		time.Sleep(time.Until(sent) - maxQueueDelay)
 	}
 }
