@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/go-webauthn/webauthn/protocol"
+	"github.com/go-webauthn/webauthn/protocol/webauthncose"
 	"github.com/go-webauthn/webauthn/webauthn"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -129,7 +130,7 @@ func (c Ceremony) Register(response string) *fsmpb.Passkey {
 	}
 	dropAttestation(&parsed.Response.AttestationObject)
 	created, err := party.CreateCredential(ceremonyUser{c}, c.sessionData(), parsed)
-	if err != nil || len(created.PublicKey) > maxPublicKeyBytes || c.indexOf(created.ID) >= 0 {
+	if err != nil || !isUsableKey(created.PublicKey) || c.indexOf(created.ID) >= 0 {
 		return nil
 	}
 	passkey := &fsmpb.Passkey{
@@ -138,6 +139,15 @@ func (c Ceremony) Register(response string) *fsmpb.Passkey {
 	}
 	c.Factors.Passkeys = append(c.Factors.Passkeys, passkey)
 	return passkey
+}
+
+// isUsableKey validates a COSE key, which CreateCredential does only to verify an attestation.
+func isUsableKey(key []byte) bool {
+	if len(key) > maxPublicKeyBytes {
+		return false
+	}
+	_, err := webauthncose.ParsePublicKey(key)
+	return err == nil
 }
 
 // dropAttestation removes a statement that was not requested, as a browser does (WebAuthn Level 3, section 5.1.3).

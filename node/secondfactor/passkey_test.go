@@ -26,6 +26,7 @@ type authenticator struct {
 	counter      uint32
 	flags        byte
 	attestation  map[string]any // a statement in the format "packed"; nil = none
+	keyLength    int            // of the public key that it registers
 }
 
 func newKey(seed byte) ed25519.PrivateKey {
@@ -44,7 +45,8 @@ func (a authenticator) respond(register bool) string {
 	data := binary.BigEndian.AppendUint32(append(rpIDHash[:], a.flags), a.counter)
 	response := map[string]string{"clientDataJSON": encode(client)}
 	if register {
-		coseKey, _ := webauthncbor.Marshal(map[int]any{1: 1, 3: -8, -1: 6, -2: []byte(a.key.Public().(ed25519.PublicKey))})
+		publicKey := []byte(a.key.Public().(ed25519.PublicKey))[:a.keyLength]
+		coseKey, _ := webauthncbor.Marshal(map[int]any{1: 1, 3: -8, -1: 6, -2: publicKey})
 		data = slices.Concat(data, make([]byte, 16), []byte{0, byte(len(credentialID))}, []byte(credentialID), coseKey)
 		format, statement := "none", map[string]any{}
 		if a.attestation != nil {
@@ -68,7 +70,20 @@ func newCeremony() (secondfactor.Ceremony, authenticator) {
 		Host: host, User: "ada", Challenge: bytes.Repeat([]byte{7}, secondfactor.ChallengeBytes),
 		Factors: &fsmpb.SecondFactors{Handle: make([]byte, secondfactor.HandleBytes)},
 	}
-	return c, authenticator{newKey(1), "https://" + host + ":8443", host, c.Challenge, 1, userPresent, nil}
+	return c, authenticator{
+		key: newKey(1), keyLength: ed25519.PublicKeySize, origin: "https://" + host + ":8443", rpID: host,
+		challenge: c.Challenge, counter: 1, flags: userPresent,
+	}
+}
+
+// As a user's only second factor, such a passkey would prevent all further logins.
+func TestCeremony_RejectsUnusableKey(t *testing.T) {
+	t.Parallel()
+	c, a := newCeremony()
+	a.keyLength--
+	if c.Register(a.respond(true)) != nil || len(c.Factors.Passkeys) != 0 {
+		t.Error("a truncated key was registered")
+	}
 }
 
 func TestCeremony_DoesNotVerifyAttestation(t *testing.T) {
