@@ -84,6 +84,10 @@ func (s *batchSubmission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 	}
 }
 
+// TakeEncoded and HasLargeResults expose the methods of the same names.
+func (s *batchSubmission) TakeEncoded() []byte   { return s.takeEncoded() }
+func (s *batchSubmission) HasLargeResults() bool { return s.hasLargeResults() }
+
 // FlowController exposes the flow control of expensive writes.
 type FlowController = flowController
 

@@ -19,7 +19,7 @@ type batchSubmission struct {
 	number      uint64
 	group       string
 	load        batching.Load
-	encoded     []byte
+	encoded     []byte // until takeEncoded
 
 	done    chan struct{} // closed when the fields below are set
 	once    sync.Once
@@ -35,6 +35,13 @@ func (s *batchSubmission) complete(o nodepb.SubmitResponse_Outcome, index uint64
 		s.results = results
 		close(s.done)
 	})
+}
+
+// takeEncoded moves the batch's data to an entry. The submission stays for deduplication.
+func (s *batchSubmission) takeEncoded() []byte {
+	encoded := s.encoded
+	s.encoded = nil
+	return encoded
 }
 
 // isRejected reports whether the batch was rejected, and so is in no entry.
@@ -57,7 +64,7 @@ func (s *batchSubmission) hasLargeResults() bool {
 	for _, result := range s.results {
 		bytes += result.SizeVT()
 	}
-	return bytes > max(smallResultsBytes, len(s.encoded))
+	return bytes > max(smallResultsBytes, s.load.Bytes)
 }
 
 // originDedupState is the leader's record of one node's batches in the current Raft term, for deduplicating retries.

@@ -262,3 +262,28 @@ func TestInbox_HeldGroupWaitsForAllHolds(t *testing.T) {
 		t.Errorf("after the holds, the entry has %d batches, want the group's", len(entry))
 	}
 }
+
+func TestSubmission_ResultsAreLargeOnlyBeyondItsBatch(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		batchBytes, results int
+		want                bool
+	}{
+		{batchBytes: 10, results: 1_000, want: false},
+		{batchBytes: 10, results: 5_000, want: true},
+		{batchBytes: 11_000, results: 5_000, want: false},
+		{batchBytes: 9_000, results: 5_000, want: true},
+	} {
+		b := raftlog.NewInbox(limits())
+		b.Open(5)
+		r := request(5, 1, 7, 7)
+		r.Batch = make([]byte, c.batchBytes)
+		submission := b.Submit("a", r)
+		b.Take()[0].TakeEncoded()
+		twoBytes := &fsmpb.Result{Repeated: true}
+		b.Applied(5, "a", 1, 7, 42, slices.Repeat([]*fsmpb.Result{twoBytes}, c.results))
+		if got := submission.HasLargeResults(); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}

@@ -171,8 +171,7 @@ func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) <-chan str
 	batches := make([][]byte, len(items))
 	commands := 0
 	for i, it := range items {
-		batches[i] = it.encoded
-		it.encoded = nil // the entry holds the data; the submission stays for deduplication
+		batches[i] = it.takeEncoded()
 		commands += it.load.Commands
 	}
 	finished := make(chan struct{})
