@@ -230,6 +230,20 @@ func (m *Machine) DueSessions(nowMS int64, limit int, exceptUsers []string) []co
 	})
 }
 
+// RevalidationDelayMS returns for how long the first revalidation or recheck has been due at nowMS; 0 if none is due.
+// A session that has ended counts until it is removed.
+func (m *Machine) RevalidationDelayMS(nowMS int64) int64 {
+	return withReadLock(m, func(s *state) (delayMS int64) {
+		if first, ok := s.sessions.revalidations.Min(); ok {
+			delayMS = max(delayMS, nowMS-first.ms)
+		}
+		if first, ok := s.sessions.rechecks.Min(); ok {
+			delayMS = max(delayMS, nowMS-first.ms)
+		}
+		return delayMS
+	})
+}
+
 // ProviderSessionOf returns the session that a logout of the session id ends, if that is from an identity provider;
 // otherwise nil.
 func (m *Machine) ProviderSessionOf(id session.ID) *contract.ProviderSession {

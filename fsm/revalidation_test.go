@@ -72,6 +72,9 @@ func TestRevalidateSession_SurvivesSnapshotAndFreesMemory(t *testing.T) {
 		if len(early) != 0 || len(due) != 1 || string(due[0].Tokens) != "second" {
 			t.Errorf("got %+v, then %+v", early, due)
 		}
+		if early, late := m.RevalidationDelayMS(start), m.RevalidationDelayMS(start+400_007); early != 0 || late != 7 {
+			t.Errorf("got delays of %d and %d ms, want 0 and 7", early, late)
+		}
 		if got := m.Stats().UnconfirmedSessions; got != 1 {
 			t.Errorf("got %d unconfirmed sessions, want 1", got)
 		}

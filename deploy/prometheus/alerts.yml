@@ -157,8 +157,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: An identity provider does not confirm sessions.
-          description: They end within oidc.max_outage. The log of one node has the cause.
+          summary: An identity provider or a directory does not confirm sessions.
+          description: They end within oidc.max_outage or confirmation_lifetime. The log of one node has the cause.
 
       - alert: HydrastoreClockSkew
         expr: (hydrastore_clock_skew_seconds and hydrastore_raft_leader == 1) > 1

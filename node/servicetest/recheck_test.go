@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -90,6 +92,24 @@ func (f recheckFixture) wantEnded(cause string, calls ...contract.Call) {
 	})
 }
 
+// wantDelay checks the metric on which the alert for paused rechecks depends.
+func (f recheckFixture) wantDelay(want time.Duration) {
+	f.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(f.server.Sessions.Collectors()...)
+	families, err := registry.Gather()
+	f.want("gather", err, nil)
+	got := -1.0
+	for _, family := range families {
+		if family.GetName() == "hydrastore_revalidation_delay_seconds" {
+			got = family.GetMetric()[0].GetGauge().GetValue()
+		}
+	}
+	if got != want.Seconds() {
+		f.Errorf("got a delay of %v s, want %v", got, want)
+	}
+}
+
 func TestRecheck_PausesWithoutShareOfFullDisk(t *testing.T) {
 	t.Parallel()
 	f := newRecheckFixture(t, recheckInterval)
@@ -102,11 +122,14 @@ func TestRecheck_PausesWithoutShareOfFullDisk(t *testing.T) {
 	}
 	_, err := f.s.Peek(t.Context(), f.browser)
 	f.want("a check during the pause", err, nil)
+	f.want("advance", f.server.Log.Advance(time.Minute), nil)
+	f.wantDelay(time.Minute)
 
 	f.server.Log.LimitShares(0)
 	f.want("recheck", f.server.RecheckDueUsers(t.Context()), nil)
 	_, err = f.s.Peek(t.Context(), f.browser)
 	f.want("a check after the pause", err, session.ErrUnauthenticated())
+	f.wantDelay(0)
 }
 
 func TestRecheck_ConfirmedUserKeepsSessionsAndLosesRights(t *testing.T) {

@@ -60,7 +60,7 @@ func (s *Sessions) Collectors() []prometheus.Collector {
 		out.Gauge("unconfirmed_sessions",
 			"Sessions that their identity provider or directory has neither confirmed nor refused at the last attempt.",
 			float64(s.fsm.Stats().UnconfirmedSessions))
-		out.Gauge("revalidation_delay_seconds", "How long the next session to revalidate has been due.",
+		out.Gauge("revalidation_delay_seconds", "How long the next revalidation or recheck has been due.",
 			s.revalidationDelay().Seconds())
 	})
 	return slices.Concat(s.metrics.Set, metric.Set{gauges})

@@ -107,12 +107,6 @@ func (s *RevalidationService) ProviderSessionOf(id session.ID) *contract.Provide
 	return s.fsm.ProviderSessionOf(id)
 }
 
-// revalidationDelay returns how long the first of the due sessions has been due.
 func (s *RevalidationService) revalidationDelay() time.Duration {
-	now := s.core.NowMS()
-	due := s.fsm.DueSessions(now, 1, nil)
-	if len(due) == 0 {
-		return 0
-	}
-	return time.UnixMilli(now).Sub(due[0].DueAt)
+	return time.Duration(s.fsm.RevalidationDelayMS(s.core.NowMS())) * time.Millisecond
 }
