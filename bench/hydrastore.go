@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -113,7 +114,11 @@ func (t *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, f
 	}
 	peers := make([]string, n)
 	for i := range peers {
-		if peers[i], err = t.relayed(ctx, all[n+i]); err != nil {
+		network := *t
+		if i == slowNode {
+			network.rtt = cmp.Or(t.distantRTT, t.rtt)
+		}
+		if peers[i], err = network.relayed(ctx, all[n+i]); err != nil {
 			return nil, nil, err
 		}
 	}

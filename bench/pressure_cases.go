@@ -29,6 +29,8 @@ type pressureCase struct {
 	behindProxy bool // the nodes trust 127.0.0.1 as a proxy, from which the bystanders connect, too
 	withSockets bool // the peak memory is that of peakWithSockets
 	prepare     func(context.Context, *target) (callerFactory, error)
+
+	distantRTT time.Duration // see testbed.distantRTT
 }
 
 // callerFactory returns the nth caller of a case, not yet connected.
@@ -66,6 +68,7 @@ func pressureCases() []pressureCase {
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
 		{name: "watches-many-keys", connections: 11_000, prepare: watchesWithManyKeys},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
+		{name: "distant-follower", connections: 4, noControl: true, distantRTT: 150 * time.Millisecond, prepare: tinyWrites},
 		{name: "busy-follower", connections: overloadConnections, noControl: true, prepare: busyFollower},
 		{name: "timestamp-saves", connections: 12, noControl: true, prepare: timestampSaves},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
@@ -452,6 +455,12 @@ func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
 		}
 		return writes(leaderNode)
 	}, throttleFollower(ctx, p)
+}
+
+// tinyWrites makes as many log entries as the leader can commit.
+func tinyWrites(ctx context.Context, p *target) (callerFactory, error) {
+	writes := pipelines(p, encodeCommand("INCR", "counter"))
+	return func(int) *caller { return writes(leaderNode) }, p.makeLeader(ctx, leaderNode)
 }
 
 // busyFollower sends values that are large but cheap to apply through the leader, and floods one follower with reads.

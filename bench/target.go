@@ -233,6 +233,7 @@ type testbed struct {
 	cgroup      string             // the directory in which each server gets a group with a memory limit; "" = none
 	redisServer string             // the program; "" = redis-server in PATH
 	rtt         time.Duration      // added between the servers of Hydrastore and of Redis
+	distantRTT  time.Duration      // replaces rtt for the connections to Hydrastore's slowNode, unless it is 0
 	linkMbps    int                // between them, to and from each server, in megabits per second; 0 = unlimited
 	tls         *tls.Config        // for their clients; nil = plaintext
 	cert        testutil.CertFiles // of the servers, if tls is set

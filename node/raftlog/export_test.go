@@ -99,6 +99,12 @@ func (f *flowController) ChargeEntry(ctx context.Context, items []*batchSubmissi
 	f.chargeEntry(ctx, items)
 }
 
+// NewEntryPacer exposes newEntryPacer.
+var NewEntryPacer = newEntryPacer
+
+// PauseAfterEntry exposes pauseAfterEntry.
+func (p entryPacer) PauseAfterEntry() time.Duration { return p.pauseAfterEntry() }
+
 // Tracker exposes the tracking of this node's batches.
 type Tracker = batchAttemptTracker
 

@@ -36,6 +36,7 @@ type Transport struct {
 	faults          FaultInjector
 	commits         commitNotifier
 	parallelAppends parallelAppendTracker
+	latencies       appendLatencies
 	unreachable     *unreachableFollowers
 	poolSize        int           // idle connections that the inner transport keeps per peer
 	transferTimeout time.Duration // see StreamConfig
@@ -56,6 +57,7 @@ func New(inner InnerTransport, faults FaultInjector) *Transport {
 	t.transferTimeout = defaultTimeout
 	t.commits = commitNotifier{send: t.sendAppend, peers: map[raft.ServerID]*followerProgress{}}
 	t.parallelAppends.peers = map[raft.ServerID]*parallelAppendRPC{}
+	t.latencies.followers = map[raft.ServerID]appendLatency{}
 	return t
 }
 
@@ -125,11 +127,16 @@ func (t *Transport) sendAppend(
 		bounded.LeaderCommitIndex = verified
 		args = &bounded
 	}
+	sent := time.Now()
 	err := t.send(kind, id, addr, func() error { return t.InnerTransport.AppendEntries(id, addr, args, resp) })
-	if err == nil && !resp.Success {
+	if err != nil {
+		return err
+	}
+	t.latencies.observe(id, sent, resp.Success && len(args.Entries) > 0)
+	if !resp.Success {
 		t.commits.resetFollower(id)
 	}
-	return err
+	return nil
 }
 
 // RequestVote implements raft.Transport.
