@@ -109,16 +109,29 @@ func TestFlowControl_ExpensiveWritesWaitForFollowersApply(t *testing.T) {
 	}
 }
 
-func TestFlowControl_UnreadyFollowerIsNotWaitedFor(t *testing.T) {
+// The writes do not wait for the entries that the follower lacked before them.
+func TestFlowControl_ExpensiveWritesLetUnreadyFollowerCatchUp(t *testing.T) {
 	t.Parallel()
 	c := startStuckFollowerCluster(t)
 	shop, other := c.createApplication(t, "shop"), c.application(t)(c.lead)
-	defer c.stopApply()()
+	resume := c.stopApply()
+	defer resume()
 	execOnSession(t, other, "incr n")
-	c.clocks[c.follower].advance(2 * flowControlTimeout) // the follower has lacked that write for so long
+	freezeTogether(c.clocks) // so that the follower does not count as stalled
+	c.clocks[c.follower].advance(2 * flowControlTimeout) // it has lacked that write for so long
 
 	awaitWrite(t, "the first write", c.startExpensiveDeletion(t.Context(), shop))
 	awaitWrite(t, "the second write", c.startExpensiveDeletion(t.Context(), shop))
+	third := c.startExpensiveDeletion(t.Context(), shop)
+	const observed = 500 * time.Millisecond // outlasts the gap that follows every long entry
+	for started := time.Now(); time.Since(started) < observed; {
+		execOnSession(t, other, "incr n")
+	}
+	if len(third) > 0 {
+		t.Fatalf("the log grew further while the follower applied nothing: %v", <-third)
+	}
+	resume()
+	awaitWrite(t, "the third write", third)
 }
 
 const distantRoundTrip = 400 * time.Millisecond

@@ -99,6 +99,14 @@ func (f *flowController) ChargeEntry(ctx context.Context, items []*batchSubmissi
 	f.chargeEntry(ctx, items)
 }
 
+// CatchUpPacer exposes the flow control for a follower that is catching up.
+type CatchUpPacer = catchUpPacer
+
+// IndexToAwait exposes indexToAwait.
+func (p *catchUpPacer) IndexToAwait(index, applied uint64, now time.Duration) uint64 {
+	return p.indexToAwait(index, applied, now)
+}
+
 // NewEntryPacer exposes newEntryPacer.
 var NewEntryPacer = newEntryPacer
 

@@ -59,15 +59,16 @@ func (l *Log) awaitFollowers(ctx context.Context, index uint64) {
 	l.metrics.flowControlSeconds.Add(time.Since(started).Seconds())
 }
 
-// handleWaitApplied responds once this node has applied an entry. A node that is too far behind to be ready responds at
-// once: it serves no requests, and may need minutes to catch up.
+// handleWaitApplied responds once this node has applied an entry. A node that is too far behind to be ready responds
+// sooner; see catchUpPacer.
 func (l *Log) handleWaitApplied(ctx context.Context, _ cluster.Identity, payload []byte) ([]byte, error) {
 	var request nodepb.WaitAppliedRequest
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, err
 	}
+	index := request.Index
 	if age, known := l.staleness.age(); !known || age > l.config.RequestTimeout {
-		return nil, nil
+		index = l.catchUp.indexToAwait(index, l.cluster.AppliedIndex(), l.config.Clock.Monotonic())
 	}
-	return nil, l.cluster.WaitApplied(ctx, request.Index)
+	return nil, l.cluster.WaitApplied(ctx, index)
 }

@@ -69,6 +69,7 @@ type Log struct {
 	peers     *peerTracker
 	liveness  *memberLivenessCounts
 	barriers  barrierQueue
+	catchUp   catchUpPacer
 
 	lastFullDisks atomic.Pointer[nodepb.FullDisks] // the leader's last decision; nil = none since the start
 	reserveShares batching.EntryShares             // see submitToReserve
