@@ -24,7 +24,7 @@ const flowControlTimeout = 10 * waitTimeout
 type stuckFollowerCluster struct {
 	*testCluster
 	lead, follower int
-	applying       [3]sync.Mutex
+	stopped        atomic.Pointer[chan struct{}] // each value lets the follower apply once; closed to resume
 	registries     [3]*prometheus.Registry
 }
 
@@ -35,8 +35,9 @@ func startStuckFollowerCluster(t *testing.T) *stuckFollowerCluster {
 		config.Registerer = c.registries[i]
 		config.RequestTimeout = flowControlTimeout
 		config.Cluster.Faults.Apply = func() {
-			c.applying[i].Lock()
-			defer c.applying[i].Unlock()
+			if steps := c.stopped.Load(); steps != nil && i == c.follower {
+				<-*steps
+			}
 		}
 	})
 	c.lead = c.leader()
@@ -46,9 +47,13 @@ func startStuckFollowerCluster(t *testing.T) *stuckFollowerCluster {
 
 // stopApply stops the follower's apply until resume is called, which may happen more than once.
 func (c *stuckFollowerCluster) stopApply() (resume func()) {
-	c.applying[c.follower].Lock()
-	return sync.OnceFunc(c.applying[c.follower].Unlock)
+	steps := make(chan struct{})
+	c.stopped.Store(&steps)
+	return sync.OnceFunc(func() { close(steps) })
 }
+
+// applyOnce lets the stopped follower apply its next few entries.
+func (c *stuckFollowerCluster) applyOnce() { *c.stopped.Load() <- struct{}{} }
 
 // startExpensiveDeletion deletes a key of an application, with enough declared work to fill a window of flow control.
 func (c *stuckFollowerCluster) startExpensiveDeletion(ctx context.Context, application session.Key) <-chan error {
@@ -109,29 +114,37 @@ func TestFlowControl_ExpensiveWritesWaitForFollowersApply(t *testing.T) {
 	}
 }
 
-// The writes do not wait for the entries that the follower lacked before them.
-func TestFlowControl_ExpensiveWritesLetUnreadyFollowerCatchUp(t *testing.T) {
+func TestFlowControl_UnreadyFollowerIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	c := startStuckFollowerCluster(t)
 	shop, other := c.createApplication(t, "shop"), c.application(t)(c.lead)
-	resume := c.stopApply()
-	defer resume()
+	defer c.stopApply()()
 	execOnSession(t, other, "incr n")
-	freezeTogether(c.clocks) // so that the follower does not count as stalled
-	c.clocks[c.follower].advance(2 * flowControlTimeout) // it has lacked that write for so long
+	c.clocks[c.follower].advance(2 * flowControlTimeout) // the follower has lacked that write for so long
 
 	awaitWrite(t, "the first write", c.startExpensiveDeletion(t.Context(), shop))
 	awaitWrite(t, "the second write", c.startExpensiveDeletion(t.Context(), shop))
-	third := c.startExpensiveDeletion(t.Context(), shop)
-	const observed = 500 * time.Millisecond // outlasts the gap that follows every long entry
-	for started := time.Now(); time.Since(started) < observed; {
+}
+
+func TestFlowControl_ExpensiveWritesLetSlowUnreadyFollowerCatchUp(t *testing.T) {
+	t.Parallel()
+	c := startStuckFollowerCluster(t)
+	shop, other := c.createApplication(t, "shop"), c.application(t)(c.lead)
+	defer c.stopApply()()
+	execOnSession(t, other, "incr n")
+	c.clocks[c.follower].advance(2 * flowControlTimeout)
+
+	testutil.Eventually(t, "a write that waits for the follower", func() bool {
 		execOnSession(t, other, "incr n")
-	}
-	if len(third) > 0 {
-		t.Fatalf("the log grew further while the follower applied nothing: %v", <-third)
-	}
-	resume()
-	awaitWrite(t, "the third write", third)
+		c.applyOnce()
+		c.clocks[c.follower].advance(500 * time.Millisecond)
+		select {
+		case <-c.startExpensiveDeletion(t.Context(), shop):
+			return false
+		case <-time.After(time.Second): // outlasts the gap that follows every long entry
+			return true
+		}
+	})
 }
 
 const distantRoundTrip = 400 * time.Millisecond

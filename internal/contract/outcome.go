@@ -12,6 +12,10 @@ import (
 // ElectionRetryAfter is the retry delay suggested to clients when there is no leader: about the length of an election.
 const ElectionRetryAfter = time.Second
 
+// CaughtUpAge is the staleness that a node must reach to become ready. At the request timeout, its first requests would
+// wait for the whole backlog and fail. An idle node confirms its data several times a second.
+const CaughtUpAge = time.Second
+
 // ErrNoQuorum reports that a read or write reached no quorum. It was not applied.
 func ErrNoQuorum() *session.Error {
 	return &session.Error{

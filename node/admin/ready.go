@@ -24,10 +24,6 @@ type Readiness struct {
 	caughtUp       atomic.Bool // since the start, or since the data was last too old
 }
 
-// caughtUpAge is the staleness that a node must reach to become ready. At the request timeout, its first requests would
-// wait for the whole backlog and fail. An idle node confirms its data several times a second.
-const caughtUpAge = time.Second
-
 // Ready returns nil if a linearizable request, or with forLocalReads a local read, would be served. It never blocks.
 func (r *Readiness) Ready(forLocalReads bool) error {
 	if err := r.core.CheckLogAvailable(); err != nil {
@@ -61,7 +57,7 @@ func (r *Readiness) Ready(forLocalReads bool) error {
 func (r *Readiness) checkCaughtUp(age time.Duration) error {
 	limit := r.requestTimeout
 	if !r.caughtUp.Load() {
-		limit = min(limit, caughtUpAge)
+		limit = min(limit, contract.CaughtUpAge)
 	}
 	err := checkAge(age, limit)
 	r.caughtUp.Store(err == nil)

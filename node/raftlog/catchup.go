@@ -3,38 +3,75 @@ package raftlog
 import (
 	"sync"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
-// maxCatchUpStall is how long flow control waits for a follower that is catching up after its last progress. A node
-// makes none while it receives or loads a snapshot, which can take minutes.
-const maxCatchUpStall = 2 * time.Second
+const (
+	// catchUpGrace is how long a follower may work on its backlog before writes wait for it. Most restarts need less.
+	catchUpGrace = 15 * time.Second
+	// maxCatchUpStall is how long writes wait for such a follower after its last progress. It makes none while it
+	// receives or loads a snapshot, which can take minutes.
+	maxCatchUpStall = 2 * time.Second
+)
 
-// catchUpPacer decides how long expensive writes wait for a follower that is too far behind to be ready. If they waited
-// until it has caught up, each restart would slow them down to their minimum rate. If they did not wait, it might never
-// catch up, and the cluster would tolerate one failure less. So they wait until it has applied three entries for every
-// two that the log has gained. It is safe for concurrent use, and the zero value is ready.
+// catchUpPacer decides for which index expensive writes wait at this follower. If they waited for their own while it is
+// far behind, each restart would slow them down to their minimum rate. If they did not wait, it might never catch up,
+// and the cluster would tolerate one failure less. So after catchUpGrace, they wait until it has applied three entries
+// for every two that the log gains. It is safe for concurrent use.
 type catchUpPacer struct {
-	mu           sync.Mutex
-	leaderIndex  uint64        // the highest argument of indexToAwait
-	applied      uint64        // at its previous call
-	goal         uint64        // its previous result, before the cap
+	maxAge time.Duration // of a ready node's data
+
+	mu      sync.Mutex
+	current *catchUp // nil while the follower is ready
+}
+
+// followerProgress is a follower's state at one moment.
+type followerProgress struct {
+	at      time.Duration // on the monotonic clock
+	applied uint64
+	age     time.Duration // see stalenessTracker.age; the maximum if unknown
+}
+
+// indexToAwait returns what the follower must apply before the writes after the leader's entry at index may go on.
+func (p *catchUpPacer) indexToAwait(index uint64, now followerProgress) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case now.age <= min(p.maxAge, contract.CaughtUpAge):
+		p.current = nil
+	case now.age > p.maxAge && p.current == nil:
+		p.current = &catchUp{previous: now, leaderIndex: index, goal: now.applied}
+	}
+	if p.current == nil {
+		return index
+	}
+	p.current.advance(index, now)
+	return min(index, p.current.goal)
+}
+
+// catchUp is the state of one period in which a follower is not ready.
+type catchUp struct {
+	previous     followerProgress
+	leaderIndex  uint64        // the highest so far
+	goal         uint64        // what the follower should have applied
+	worked       time.Duration // the time without stalls
 	stalledAfter time.Duration // on the monotonic clock
 }
 
-// indexToAwait returns what this follower must apply before the writes after the leader's entry at index may go on.
-func (p *catchUpPacer) indexToAwait(index, applied uint64, now time.Duration) uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if now < p.stalledAfter {
-		gained := index - min(index, p.leaderIndex)
-		p.goal = max(p.goal, p.applied) + gained + (gained+1)/2
-	} else {
-		p.goal = applied
+func (c *catchUp) advance(index uint64, now followerProgress) {
+	isStalled := now.at >= c.stalledAfter
+	if !isStalled {
+		c.worked += now.at - c.previous.at
 	}
-	if applied != p.applied {
-		p.stalledAfter = now + maxCatchUpStall
+	gained := index - min(index, c.leaderIndex)
+	c.goal += gained + (gained+1)/2
+	if isStalled || c.worked < catchUpGrace {
+		c.goal = min(c.goal, now.applied)
 	}
-	p.leaderIndex = max(p.leaderIndex, index)
-	p.applied = applied
-	return min(index, p.goal)
+	if now.applied != c.previous.applied {
+		c.stalledAfter = now.at + maxCatchUpStall
+	}
+	c.leaderIndex += gained
+	c.previous = now
 }

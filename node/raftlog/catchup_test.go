@@ -7,28 +7,63 @@ import (
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
-func TestCatchUpPacer_AwaitsProgressThatShrinksTheLag(t *testing.T) {
+// catchUpModel is a follower that starts 10,000 entries behind. Each step takes a second.
+type catchUpModel struct {
+	pacer          *raftlog.CatchUpPacer
+	now, age       time.Duration
+	index, applied uint64
+}
+
+func newCatchUpModel() *catchUpModel {
+	return &catchUpModel{pacer: raftlog.NewCatchUpPacer(5 * time.Second), age: time.Minute, index: 10_000}
+}
+
+// run returns the number of entries for which the writes must wait after the last step.
+func (m *catchUpModel) run(steps int, gained, applied uint64) (awaited uint64) {
+	for range steps {
+		m.now += time.Second
+		m.index += gained
+		m.applied += applied
+		awaited = max(m.applied, m.pacer.IndexToAwait(m.index, m.applied, m.now, m.age)) - m.applied
+	}
+	return awaited
+}
+
+func wantAwaited(t *testing.T, when string, got, want uint64) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: the writes wait for %d entries, want %d", when, got, want)
+	}
+}
+
+func TestCatchUpPacer_ShrinksLagAfterGrace(t *testing.T) {
 	t.Parallel()
-	var pacer raftlog.CatchUpPacer
+	m := newCatchUpModel()
+	wantAwaited(t, "while a snapshot loads", m.run(60, 10, 0), 0)
+	wantAwaited(t, "during the grace period", m.run(15, 10, 10), 0)
+	wantAwaited(t, "after it", m.run(1, 10, 10), 5)
+	wantAwaited(t, "after holds that timed out", m.run(2, 10, 10), 15)
+	wantAwaited(t, "after one long entry", m.run(1, 1, 15), 2)
+	wantAwaited(t, "in a stall", m.run(2, 10, 0), 0)
+	wantAwaited(t, "in the second step after the stall", m.run(2, 10, 10), 5)
+}
+
+func TestCatchUpPacer_EarlierSpeedCoversSlowerPeriod(t *testing.T) {
+	t.Parallel()
+	m := newCatchUpModel()
+	wantAwaited(t, "while the follower is fast", m.run(21, 10, 20), 0)
+	wantAwaited(t, "while its lead lasts", m.run(10, 10, 5), 0)
+	wantAwaited(t, "afterwards", m.run(1, 10, 5), 10)
+}
+
+func TestCatchUpPacer_LastsUntilFollowerIsReady(t *testing.T) {
+	t.Parallel()
+	m := newCatchUpModel()
 	for _, step := range []struct {
-		name                 string
-		seconds              time.Duration
-		index, applied, want uint64
-	}{
-		{"the first window", 0, 1000, 100, 100},
-		{"slower than the log", 1, 1010, 105, 115},
-		{"after a hold that timed out", 2, 1020, 110, 130},
-		{"an earlier window of another group", 2, 1015, 111, 130},
-		{"one long entry", 3, 1021, 130, 132},
-		{"faster than the log", 4, 1031, 500, 147},
-		{"earlier speed is no credit", 5, 1041, 500, 515},
-		{"stalled", 6, 1051, 500, 500},
-		{"still stalled", 7, 1061, 500, 500},
-		{"after a snapshot", 8, 1071, 1065, 1065},
-		{"nearly caught up", 9, 1091, 1070, 1091},
-	} {
-		if got := pacer.IndexToAwait(step.index, step.applied, step.seconds*time.Second); got != step.want {
-			t.Errorf("%s: got %d, want %d", step.name, got, step.want)
-		}
+		age  time.Duration
+		want uint64
+	}{{5 * time.Second, 10_000}, {6 * time.Second, 0}, {2 * time.Second, 0}, {time.Second, 10_000}, {time.Minute, 0}} {
+		m.age = step.age
+		wantAwaited(t, "at an age of "+step.age.String(), m.run(1, 10, 10), step.want)
 	}
 }

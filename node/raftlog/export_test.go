@@ -102,9 +102,12 @@ func (f *flowController) ChargeEntry(ctx context.Context, items []*batchSubmissi
 // CatchUpPacer exposes the flow control for a follower that is catching up.
 type CatchUpPacer = catchUpPacer
 
+// NewCatchUpPacer returns the pacer of a node with the given request timeout.
+func NewCatchUpPacer(maxAge time.Duration) *CatchUpPacer { return &catchUpPacer{maxAge: maxAge} }
+
 // IndexToAwait exposes indexToAwait.
-func (p *catchUpPacer) IndexToAwait(index, applied uint64, now time.Duration) uint64 {
-	return p.indexToAwait(index, applied, now)
+func (p *catchUpPacer) IndexToAwait(index, applied uint64, now, age time.Duration) uint64 {
+	return p.indexToAwait(index, followerProgress{at: now, applied: applied, age: age})
 }
 
 // NewEntryPacer exposes newEntryPacer.

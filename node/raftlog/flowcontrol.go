@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -66,9 +67,10 @@ func (l *Log) handleWaitApplied(ctx context.Context, _ cluster.Identity, payload
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, err
 	}
-	index := request.Index
-	if age, known := l.staleness.age(); !known || age > l.config.RequestTimeout {
-		index = l.catchUp.indexToAwait(index, l.cluster.AppliedIndex(), l.config.Clock.Monotonic())
+	age, known := l.staleness.age()
+	if !known {
+		age = math.MaxInt64
 	}
-	return nil, l.cluster.WaitApplied(ctx, index)
+	now := followerProgress{at: l.config.Clock.Monotonic(), applied: l.cluster.AppliedIndex(), age: age}
+	return nil, l.cluster.WaitApplied(ctx, l.catchUp.indexToAwait(request.Index, now))
 }

@@ -88,6 +88,7 @@ func New(c Config) *Log {
 		time: newLeaderTimeClock(c.Clock), tracker: newBatchAttemptTracker(), inbox: newLeaderInbox(c.Limits),
 		peers:    newPeerTracker(),
 		liveness: &memberLivenessCounts{clock: c.Clock},
+		catchUp:  catchUpPacer{maxAge: c.RequestTimeout},
 	}
 	l.outbox = batching.New(batching.Config{
 		Limits:   c.Limits.Limits,
