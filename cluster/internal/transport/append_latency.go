@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// latencySamples is the inverse of a sample's weight in the moving average. One stall is thus soon forgotten.
-	latencySamples = 4
+	// The inverse weights of a sample in the two moving averages. The short one follows a sudden slowdown. The long one
+	// covers recurring stalls, which the fast requests between them erase from the short one.
+	shortAverageSamples, longAverageSamples = 4, 64
 	// maxFollowerSilence is how long a follower's latency counts after its last response, which may be to a heartbeat.
 	maxFollowerSilence = 2 * time.Second
 )
@@ -26,8 +27,8 @@ type appendLatencies struct {
 }
 
 type appendLatency struct {
-	average      time.Duration // 0 = no request had entries yet
-	lastResponse time.Time
+	shortAverage, longAverage time.Duration // 0 = no request had entries yet
+	lastResponse              time.Time
 }
 
 // observe records the response to a request that was sent at the given time.
@@ -39,10 +40,11 @@ func (l *appendLatencies) observe(id raft.ServerID, sent time.Time, hasEntries b
 	took := follower.lastResponse.Sub(sent)
 	switch {
 	case !hasEntries:
-	case follower.average == 0:
-		follower.average = took
+	case follower.shortAverage == 0:
+		follower.shortAverage, follower.longAverage = took, took
 	default:
-		follower.average += (took - follower.average) / latencySamples
+		follower.shortAverage += (took - follower.shortAverage) / shortAverageSamples
+		follower.longAverage += (took - follower.longAverage) / longAverageSamples
 	}
 	l.followers[id] = follower
 }
@@ -55,7 +57,7 @@ func (l *appendLatencies) slowest() (latency time.Duration) {
 		return now.Sub(follower.lastResponse) > maxFollowerSilence
 	})
 	for _, follower := range l.followers {
-		latency = max(latency, follower.average)
+		latency = max(latency, follower.shortAverage, follower.longAverage)
 	}
 	return latency
 }

@@ -38,6 +38,12 @@ func TestAppendLatency_IsThatOfSlowestResponsiveFollower(t *testing.T) {
 			send("far", 200*time.Millisecond)
 		}
 		wantAppendLatency(t, leader, "heartbeats", 140*time.Millisecond)
+		for i := range uint64(23) {
+			send("far", 0, &raft.Log{Index: 3 + i})
+		}
+		if got := leader.AppendLatency(); got < 25*time.Millisecond || got > 40*time.Millisecond {
+			t.Errorf("after some fast requests: got %v, want about two thirds of the long-term 46 ms", got)
+		}
 		for range 11 {
 			send("near", 200*time.Millisecond)
 		}
