@@ -13,6 +13,9 @@ const (
 	// maxCatchUpStall is how long writes wait for such a follower after its last progress. It makes none while it
 	// receives or loads a snapshot, which can take minutes.
 	maxCatchUpStall = 2 * time.Second
+	// If the lag has not shrunk after writes have waited for catchUpTrial, the follower is slower than their minimum rate.
+	// They then do not wait for it during catchUpRetry.
+	catchUpTrial, catchUpRetry = 5 * time.Second, 5 * time.Minute
 )
 
 // catchUpPacer decides for which index expensive writes wait at this follower. If they waited for their own while it is
@@ -41,7 +44,7 @@ func (p *catchUpPacer) indexToAwait(index uint64, now followerProgress) uint64 {
 	case now.age <= min(p.maxAge, contract.CaughtUpAge):
 		p.current = nil
 	case now.age > p.maxAge && p.current == nil:
-		p.current = &catchUp{previous: now, leaderIndex: index, goal: now.applied}
+		p.current = &catchUp{previous: now, leaderIndex: index, goal: now.applied, grace: catchUpGrace}
 	}
 	if p.current == nil {
 		return index
@@ -55,23 +58,41 @@ type catchUp struct {
 	previous     followerProgress
 	leaderIndex  uint64        // the highest so far
 	goal         uint64        // what the follower should have applied
-	worked       time.Duration // the time without stalls
+	grace        time.Duration // left until writes wait; stalls do not use it up
 	stalledAfter time.Duration // on the monotonic clock
+
+	trialEnd time.Duration // on the monotonic clock; 0 while writes do not wait
+	trialLag uint64        // in entries, at the start of the trial
 }
 
 func (c *catchUp) advance(index uint64, now followerProgress) {
 	isStalled := now.at >= c.stalledAfter
 	if !isStalled {
-		c.worked += now.at - c.previous.at
-	}
-	gained := index - min(index, c.leaderIndex)
-	c.goal += gained + (gained+1)/2
-	if isStalled || c.worked < catchUpGrace {
-		c.goal = min(c.goal, now.applied)
+		c.grace -= now.at - c.previous.at
 	}
 	if now.applied != c.previous.applied {
 		c.stalledAfter = now.at + maxCatchUpStall
 	}
-	c.leaderIndex += gained
 	c.previous = now
+
+	gained := index - min(index, c.leaderIndex)
+	c.leaderIndex += gained
+	c.goal += gained + (gained+1)/2
+	if isStalled || c.grace > 0 {
+		c.goal = min(c.goal, now.applied)
+	}
+	c.giveUpUnlessLagShrinks(now)
+}
+
+func (c *catchUp) giveUpUnlessLagShrinks(now followerProgress) {
+	lag := c.leaderIndex - min(c.leaderIndex, now.applied)
+	switch {
+	case c.goal <= now.applied:
+		c.trialEnd = 0
+	case now.at < c.trialEnd:
+	case c.trialEnd == 0 || lag < c.trialLag:
+		c.trialEnd, c.trialLag = now.at+catchUpTrial, lag
+	default:
+		c.goal, c.grace, c.trialEnd = now.applied, catchUpRetry, 0
+	}
 }

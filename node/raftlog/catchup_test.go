@@ -56,6 +56,18 @@ func TestCatchUpPacer_EarlierSpeedCoversSlowerPeriod(t *testing.T) {
 	wantAwaited(t, "afterwards", m.run(1, 10, 5), 10)
 }
 
+func TestCatchUpPacer_GivesUpUnlessLagShrinks(t *testing.T) {
+	t.Parallel()
+	m := newCatchUpModel()
+	m.run(16, 10, 15)
+	wantAwaited(t, "while the lag shrinks slowly", m.run(20, 10, 11), 80)
+	m.run(1, 10, 9)
+	wantAwaited(t, "while it grows briefly", m.run(4, 10, 9), 110)
+	wantAwaited(t, "once it has grown for a whole trial", m.run(1, 10, 9), 0)
+	wantAwaited(t, "in the next minutes", m.run(299, 10, 9), 0)
+	wantAwaited(t, "in the next trial", m.run(1, 10, 9), 6)
+}
+
 func TestCatchUpPacer_LastsUntilFollowerIsReady(t *testing.T) {
 	t.Parallel()
 	m := newCatchUpModel()
