@@ -9,7 +9,7 @@ import (
 const (
 	// followerRateMargin is how many times faster than the log grows the slowest follower can receive it.
 	followerRateMargin = 2
-	// maxEntryInterval bounds what a slow follower adds to everybody's writes.
+	// maxEntryInterval bounds how far a slow follower spaces the entries.
 	maxEntryInterval = 10 * time.Millisecond
 	// entryBurst entries pass without a pause.
 	entryBurst = 16
