@@ -11,25 +11,26 @@ import (
 
 // Batch is a group of commands that share a log entry and an outcome.
 type Batch struct {
-	commands    Commands
-	groups      []batchPart // as at the start, before any command was withdrawn
+	commands    Commands // including the withdrawn ones
+	groups      []batchPart
 	started     time.Time
 	interrupted bool
 }
 
 // batchPart is the load of one group's commands in a batch.
 type batchPart struct {
-	group string
-	load  Load
+	group    string
+	load     Load
+	inFlight time.Duration // the group's cost in flight when the batch started, including load
 }
 
 func (b *Batch) add(p *pendingCommand) {
 	b.commands = append(b.commands, p)
-	if i := b.indexOf(p.flow.Group); i >= 0 {
+	if i := b.indexOf(p.group); i >= 0 {
 		b.groups[i].load = b.groups[i].load.Add(p.load())
 		return
 	}
-	b.groups = append(b.groups, batchPart{group: p.flow.Group, load: p.load()})
+	b.groups = append(b.groups, batchPart{group: p.group, load: p.load()})
 }
 
 func (b *Batch) indexOf(group string) int {
@@ -89,7 +90,7 @@ func (b *Batch) QueuedCommands() Commands {
 	return queued
 }
 
-// MarkSent marks the commands as possibly in the log and returns them. Withdrawn commands are dropped.
+// MarkSent marks the commands as possibly in the log and returns them. Withdrawn commands are omitted.
 func (b *Batch) MarkSent() Commands {
 	live := make(Commands, 0, len(b.commands))
 	for _, p := range b.commands {
@@ -97,7 +98,6 @@ func (b *Batch) MarkSent() Commands {
 			live = append(live, p)
 		}
 	}
-	b.commands = live
 	return live
 }
 

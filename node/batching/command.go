@@ -21,6 +21,7 @@ const (
 type pendingCommand struct {
 	encoded  []byte
 	flow     Flow
+	group    string // in which it waits; see backlogTracker
 	work     time.Duration
 	arrival  time.Time // see arrivalOf
 	deadline time.Time // zero = none

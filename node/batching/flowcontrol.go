@@ -24,7 +24,7 @@ type FlowControl struct {
 	hold    func(group string) (release func())
 	maxHold time.Duration
 
-	windows map[string]flowWindow // by group
+	windows map[string]flowWindow // by HoldGroup
 	holds   sync.WaitGroup
 }
 
@@ -34,7 +34,8 @@ type flowWindow struct {
 	work   time.Duration
 }
 
-// NewFlowControl returns a FlowControl. hold must keep a group's commands out of the log until release is called.
+// NewFlowControl returns a FlowControl. hold must keep the commands with a HoldGroup out of the log until release is
+// called.
 func NewFlowControl(requestTimeout time.Duration, hold func(group string) (release func())) *FlowControl {
 	return &FlowControl{hold: hold, maxHold: requestTimeout / flowHoldsPerRequest, windows: map[string]flowWindow{}}
 }
@@ -45,6 +46,7 @@ func NewFlowControl(requestTimeout time.Duration, hold func(group string) (relea
 func (f *FlowControl) Charge(
 	ctx context.Context, group string, work time.Duration, awaitReplicas func(context.Context),
 ) {
+	group = HoldGroup(group)
 	window := f.addToWindow(group, work)
 	if window.work >= flowWindowWork {
 		f.endWindow(ctx, group, awaitReplicas)
@@ -55,6 +57,7 @@ func (f *FlowControl) Charge(
 func (f *FlowControl) ChargeAndHold(
 	ctx context.Context, group string, work time.Duration, awaitReplicas func(context.Context),
 ) {
+	group = HoldGroup(group)
 	f.addToWindow(group, work)
 	f.endWindow(ctx, group, awaitReplicas)
 }

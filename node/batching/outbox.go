@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -24,6 +25,9 @@ type Config struct {
 	// Deliver is called on its own goroutine for each batch. It must return once every command has completed or was
 	// withdrawn by its caller.
 	Deliver func(*Batch)
+	// TargetRoundTrip is how long Deliver may take before the batch's groups get less in flight. 0 = no limit, which
+	// suits a log in which batches do not wait for each other.
+	TargetRoundTrip time.Duration
 }
 
 // CommandOutbox groups this node's commands into batches and drives each batch to completion.
@@ -47,7 +51,9 @@ func New(c Config) *CommandOutbox {
 		c.Check = func(Flow) error { return nil }
 	}
 	o := &CommandOutbox{config: c, scheduler: scheduler{
-		limits: c.Limits, check: c.Check, inFlight: map[string]groupFlight{}, held: map[string]bool{},
+		limits: c.Limits, check: c.Check, inFlight: map[string]groupFlight{}, holds: map[string]int{},
+		windows:  sendWindows{target: c.TargetRoundTrip, reduced: map[string]time.Duration{}},
+		backlogs: backlogTracker{costs: map[Flow]time.Duration{}},
 	}}
 	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
 	o.idle = sync.NewCond(&o.mu)
@@ -150,15 +156,18 @@ func (o *CommandOutbox) runBatch(b *Batch) {
 	o.idle.Broadcast()
 }
 
-// Hold keeps the commands of a group of flows queued until release is called. Holds of one group must not overlap.
+// Hold keeps the commands with the given HoldGroup queued until release is called. Holds may overlap.
 func (o *CommandOutbox) Hold(group string) (release func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.scheduler.held[group] = true
+	o.scheduler.holds[group]++
 	return func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		delete(o.scheduler.held, group)
+		o.scheduler.holds[group]--
+		if o.scheduler.holds[group] == 0 {
+			delete(o.scheduler.holds, group)
+		}
 		o.startBatchesLocked()
 		o.idle.Broadcast()
 	}

@@ -208,6 +208,78 @@ func TestOutbox_UsersOfOneServiceShareOneTurn(t *testing.T) {
 	})
 }
 
+// A backlog gets a group of its own, so that the leader does not queue the others' batches behind it.
+func TestOutbox_BacklogLeavesSharedGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		groups := make(chan string, 1)
+		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+			groups <- b.Group()
+			time.Sleep(time.Second)
+			commands := b.MarkSent()
+			commands.Complete(1, make([]*fsmpb.Result, len(commands)))
+		})
+		wantGroup := func(flow string, timeout time.Duration, want string) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(batching.WithWork(t.Context(), time.Millisecond), timeout)
+			t.Cleanup(cancel)
+			go func() { _, _, _ = o.Submit(ctx, write(flow, 10)) }()
+			if got := <-groups; got != want {
+				t.Errorf("a write of %s is in the group %q, want %q", flow, got, want)
+			}
+		}
+		for _, timeout := range []time.Duration{time.Millisecond, time.Minute, time.Minute} { // the first are withdrawn
+			wantGroup("requests/ann@web", timeout, "requests")
+			wantGroup("requests/bob@web", timeout, "requests")
+			wantGroup("requests/eve@web", timeout, "backlogs of requests")
+			wantGroup("requests/ann", timeout, "requests")
+			wantGroup("revocations/ann@web", timeout, "revocations")
+			time.Sleep(2 * time.Second)
+		}
+	})
+}
+
+func TestOutbox_HoldsApplyToBacklogUntilLastRelease(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutbox(defaultLimits(), newSlowLog().deliver)
+		releases := []func(){o.Hold("requests"), o.Hold("requests")}
+		var writes sync.WaitGroup
+		for range 5 {
+			writes.Go(func() { _, _, _ = o.Submit(batching.WithWork(t.Context(), time.Millisecond), write("requests/ann", 1)) })
+		}
+		for _, release := range releases {
+			synctest.Wait()
+			if _, queued := o.Backlog(); queued != 5 {
+				t.Errorf("%d writes are queued, want all 5", queued)
+			}
+			release()
+		}
+		writes.Wait()
+	})
+}
+
+func TestOutbox_BacklogEndsWithItsQueuedCommands(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var group string
+		o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+			group = b.Group()
+			b.MarkSent().Complete(1, make([]*fsmpb.Result, 1))
+		})
+		release := o.Hold("requests")
+		ctx, cancel := context.WithTimeout(batching.WithWork(t.Context(), 5*time.Millisecond), time.Second)
+		defer cancel()
+		if _, _, err := o.Submit(ctx, write("requests/ann", 10)); err == nil {
+			t.Fatal("a write of a held group succeeded")
+		}
+		release()
+		if _, _, err := o.Submit(t.Context(), write("requests/ann", 10)); err != nil || group != "requests" {
+			t.Errorf("got %v in the group %q, want success in the shared group", err, group)
+		}
+	})
+}
+
 // The holder of a stolen key must not delay the revocation for its reuse with the user's own writes.
 func TestOutbox_CauseHasTurnBesideItsOwner(t *testing.T) {
 	t.Parallel()

@@ -8,10 +8,6 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
-// maxGroupCost limits the cost that one group of flows has in flight: two full entries, so that the leader always finds
-// the next one. The rest waits in the queue, where it can still be rejected safely.
-const maxGroupCost = 20 * time.Millisecond
-
 // queuedCommand is a command's place in the queue.
 type queuedCommand = fairqueue.Item[string, *pendingCommand]
 
@@ -20,14 +16,16 @@ type scheduler struct {
 	limits Limits
 	check  func(Flow) error // Config.Check
 
-	queue  fairqueue.Queue[string, *pendingCommand]
-	queued Load // of the commands in queue
+	queue    fairqueue.Queue[string, *pendingCommand]
+	queued   Load // of the commands in queue
+	backlogs backlogTracker
 
 	batches   int                    // in flight
 	inFlight  map[string]groupFlight // by group; no zero values
-	held      map[string]bool        // groups whose commands stay queued; see CommandOutbox.Hold
-	roundTrip time.Duration          // of the latest batch; 0 = unknown
-	finished  time.Time              // when the latest batch ended; zero if it was interrupted
+	windows   sendWindows
+	holds     map[string]int // by HoldGroup; no zero values. See CommandOutbox.Hold
+	roundTrip time.Duration  // of the latest batch; 0 = unknown
+	finished  time.Time      // when the latest batch ended; zero if it was interrupted
 }
 
 // groupFlight is a group's part of the batches in flight.
@@ -38,9 +36,9 @@ type groupFlight struct {
 
 func errTooManyWrites() error { return fairqueue.ErrOverloaded("writes") }
 
-// admits reports whether a command of a flow can expect its turn in time. A backlog that its group can send in one
-// round trip is no overload. The measured rate understates that speed after a stall, and while the backlog of another
-// group is held back.
+// admits reports whether a command of a flow can expect its turn in time. A backlog that fits into a full send window
+// is no overload. The measured rate understates the group's speed after a stall, and while the backlog of another group
+// is held back.
 func (s *scheduler) admits(ctx context.Context, f Flow, load Load) bool {
 	path, cost := f.path(), load.Cost()
 	return s.queue.CostAheadInGroup(path, cost) < maxGroupCost || s.queue.Admits(ctx, path, cost)
@@ -48,10 +46,11 @@ func (s *scheduler) admits(ctx context.Context, f Flow, load Load) bool {
 
 // enqueue queues a command, or returns nil if it is rejected. If the queue is full, commands of larger flows fail.
 func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedCommand {
-	if !s.admits(ctx, p.flow, p.load()) {
+	flow := s.backlogs.assign(p.flow)
+	if !s.admits(ctx, flow, p.load()) {
 		return nil
 	}
-	path, cost := p.flow.path(), p.load().Cost()
+	path, cost := flow.path(), p.load().Cost()
 	for s.queue.Len() >= s.limits.QueueCommands || s.queued.Bytes+len(p.encoded) > s.limits.QueueBytes {
 		if s.queue.Len() == 0 {
 			return nil
@@ -62,7 +61,9 @@ func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedComma
 		}
 		s.reject(victim, errTooManyWrites())
 	}
+	p.group = flow.Group
 	s.queued = s.queued.Add(p.load())
+	s.backlogs.add(p)
 	return s.queue.Push(path, cost, p)
 }
 
@@ -71,6 +72,7 @@ func (s *scheduler) remove(item *queuedCommand) bool {
 	removed := s.queue.Remove(item)
 	if removed {
 		s.queued = s.queued.sub(item.Value.load())
+		s.backlogs.remove(item.Value)
 	}
 	return removed
 }
@@ -96,14 +98,14 @@ func (s *scheduler) startBatch() *Batch {
 	b := &Batch{started: time.Now()}
 	free := s.limits.BatchesInFlight - s.batches
 	mayJoin := func(group string) bool {
-		if s.held[group] {
+		if s.holds[HoldGroup(group)] > 0 {
 			return false
 		}
 		if free > 1 && len(b.groups) > 0 && b.groups[0].group != group {
 			return false
 		}
 		flight := s.inFlight[group]
-		return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(group) < maxGroupCost
+		return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(group) < s.windows.of(group)
 	}
 	var load Load
 	for next := s.queue.NextInGroup(mayJoin); next != nil; next = s.queue.NextInGroup(mayJoin) {
@@ -128,9 +130,10 @@ func (s *scheduler) startBatch() *Batch {
 		return nil
 	}
 	s.batches++
-	for _, part := range b.groups {
+	for i, part := range b.groups {
 		flight := s.inFlight[part.group]
-		s.inFlight[part.group] = groupFlight{batches: flight.batches + 1, cost: flight.cost + part.load.Cost()}
+		b.groups[i].inFlight = flight.cost + part.load.Cost()
+		s.inFlight[part.group] = groupFlight{batches: flight.batches + 1, cost: b.groups[i].inFlight}
 	}
 	return b
 }
@@ -141,6 +144,9 @@ func (s *scheduler) isIdle() bool { return s.batches == 0 && s.queue.Len() == 0 
 // finishBatch ends the flight of a batch.
 func (s *scheduler) finishBatch(b *Batch) {
 	s.batches--
+	for _, p := range b.commands {
+		s.backlogs.remove(p)
+	}
 	for _, part := range b.groups {
 		if flight := s.inFlight[part.group]; flight.batches > 1 {
 			s.inFlight[part.group] = groupFlight{batches: flight.batches - 1, cost: flight.cost - part.load.Cost()}
@@ -157,4 +163,7 @@ func (s *scheduler) finishBatch(b *Batch) {
 	s.queue.Finish(b.cost())
 	s.finished = time.Now()
 	s.roundTrip = s.finished.Sub(b.started)
+	for _, part := range b.groups {
+		s.windows.observe(part.group, part.inFlight, s.roundTrip)
+	}
 }

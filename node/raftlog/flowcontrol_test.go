@@ -109,6 +109,23 @@ func TestFlowControl_StuckFollowerHoldsOnlyHeavyGroup(t *testing.T) {
 	})
 }
 
+func TestFlowControl_BacklogsShareMinimumRateOfTheirGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newSimulatedLeader(1_000_000)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer l.flow.Wait()
+		defer cancel()
+		for range 5 {
+			l.write(ctx, "requests", 5*time.Millisecond)
+			l.write(ctx, "backlogs of requests", 5*time.Millisecond)
+		}
+		if held := l.write(ctx, "backlogs of requests", time.Millisecond); held < 900*time.Millisecond {
+			t.Errorf("after 50 ms of work in both groups, a write waited %v, want nearly a second", held)
+		}
+	})
+}
+
 // Large values are cheap to apply, but a follower must also receive them.
 func TestFlowControl_HoldsGroupForItsBytes(t *testing.T) {
 	t.Parallel()

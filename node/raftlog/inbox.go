@@ -101,7 +101,7 @@ type leaderInbox struct {
 	closed  bool
 	queue   fairqueue.Queue[string, *batchSubmission] // by group of flows
 	origins map[string]*originDedupState
-	holds   map[string]int // by group; no zero values. See hold
+	holds   map[string]int // by batching.HoldGroup; no zero values. See hold
 	ready   chan struct{}  // capacity 1: signals new batches
 }
 
@@ -182,7 +182,8 @@ func (in *leaderInbox) signalReady() {
 	}
 }
 
-// hold holds back the batches of a group until release is called, which must happen once. Holds may overlap.
+// hold holds back the batches with a batching.HoldGroup until release is called, which must happen once. Holds may
+// overlap.
 func (in *leaderInbox) hold(group string) (release func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -217,7 +218,7 @@ func (in *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	var load batching.Load
-	mayEnter := func(group string) bool { return in.holds[group] == 0 }
+	mayEnter := func(group string) bool { return in.holds[batching.HoldGroup(group)] == 0 }
 	for next := in.queue.NextInGroup(mayEnter); next != nil; next = in.queue.NextInGroup(mayEnter) {
 		load = load.Add(next.Value.load)
 		if len(items) > 0 && !in.limits.FitsBatch(load) {

@@ -168,7 +168,7 @@ const maxRest = 250 * time.Millisecond
 func (l *leader) restAfterLongEntry(ctx context.Context, group string, finished <-chan struct{}) {
 	started := time.Now()
 	awaitEither(ctx, finished, nil)
-	release := l.log.inbox.hold(group)
+	release := l.log.inbox.hold(batching.HoldGroup(group))
 	time.AfterFunc(min(time.Since(started), maxRest), release)
 }
 

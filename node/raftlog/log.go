@@ -50,6 +50,10 @@ type Hooks struct {
 	Snapshot func(index uint64)
 }
 
+// roundTripsPerRequest is how many round trips of a write to the leader should fit into the request timeout. Admission
+// lets a write wait a quarter of it before it is sent, and a login has several writes.
+const roundTripsPerRequest = 5
+
 // Log is one node's side of the replicated log. Its methods are safe for concurrent use.
 type Log struct {
 	config  Config
@@ -96,6 +100,8 @@ func New(c Config) *Log {
 		Classify: func(c *fsmpb.Command) batching.Flow { return batching.FlowOf(c, l.machine) },
 		Check:    func(f batching.Flow) error { return batching.CheckFlow(f, l.machine) },
 		Deliver:  (&batchForwarder{log: l, tracker: l.tracker}).deliver,
+
+		TargetRoundTrip: c.RequestTimeout / roundTripsPerRequest,
 	})
 	l.reads = newReadGate(l)
 	l.leader = newLeader(l)
