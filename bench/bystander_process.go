@@ -36,6 +36,7 @@ func startBystanders(ctx context.Context, l *testbed, p *target, rate int) (*bys
 		return nil, err
 	}
 	config.Rate = rate
+	config.PoolSize = int((bystanderPoolTime + bystanderPoolRoundTrips*l.rtt).Seconds() * float64(rate))
 	b, err := startBystanderProcess(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("start the bystanders: %w", err)

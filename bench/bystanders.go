@@ -15,18 +15,19 @@ import (
 const (
 	defaultBystanderRate = 50
 	bystanderSessions    = 500
-	// Each bystander has enough connections for views that take this long.
-	bystanderPoolTime = 480 * time.Millisecond
-	loginInterval     = time.Second
-	bystanderUser     = "bystander"
-	bystanderPassword = "a bystander's long password"
+	// Each bystander has enough connections for views that take this long, plus that many round trips between the nodes.
+	bystanderPoolTime, bystanderPoolRoundTrips = 480 * time.Millisecond, 10
+	loginInterval                              = time.Second
+	bystanderUser                              = "bystander"
+	bystanderPassword                          = "a bystander's long password"
 )
 
 // bystanders is the ordinary traffic that pressure must not disturb: a second application that changes a session at
 // each view, a protected site, and a user who logs in and out. Redis has only the first.
 type bystanders struct {
-	sites  []*site
-	logins []load.Store // nil on Redis
+	sites    []*site
+	logins   []load.Store // nil on Redis
+	poolSize int
 }
 
 // bystanderStats are the results of one run.
@@ -41,6 +42,7 @@ type bystanderStats struct {
 // bystanderConfig tells the bystanders their target and their rate.
 type bystanderConfig struct {
 	Rate      int      // views per second, of the second application and of the site each
+	PoolSize  int      // connections of each
 	RedisURLs []string // of the second application
 	Replicas  int      // see target
 	// Of Hydrastore only:
@@ -54,6 +56,7 @@ func newBystanders(ctx context.Context, c bystanderConfig) (*bystanders, error) 
 	o := viewOptions{sessions: bystanderSessions, rate: c.Rate}
 	p := &target{urls: c.RedisURLs, replicas: c.Replicas, apis: c.APIs, hasSites: c.HasSites}
 	b := &bystanders{sites: []*site{{viewOptions: o, framework: express("express", 1100), target: p}}}
+	b.poolSize = c.PoolSize
 	if len(p.apis) > 0 {
 		key, err := session.ParseKey(c.AdminKey)
 		if err != nil {
@@ -82,7 +85,7 @@ func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
 		failures [3][]error
 	)
 	for i, s := range b.sites {
-		wait.Go(func() { p99[i], failures[i] = viewFor(ctx, s, d) })
+		wait.Go(func() { p99[i], failures[i] = b.viewFor(ctx, s, d) })
 	}
 	if b.logins != nil {
 		wait.Go(func() { login, failures[2] = b.logInAndOutFor(ctx, d) })
@@ -99,8 +102,8 @@ func (b *bystanders) run(ctx context.Context, d time.Duration) bystanderStats {
 }
 
 // viewFor plays the last page of a site's framework, which is the one that does the most.
-func viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failures []error) {
-	conns := make([]viewConn, max(1, int(bystanderPoolTime.Seconds()*float64(s.rate))))
+func (b *bystanders) viewFor(ctx context.Context, s *site, d time.Duration) (p99 float64, failures []error) {
+	conns := make([]viewConn, max(1, b.poolSize))
 	dialErrs := make([]error, len(conns))
 	var dials sync.WaitGroup // slow sequential dials would postpone views until the pressure has ended
 	for i := range conns {

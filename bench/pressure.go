@@ -91,6 +91,7 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name], MemoryMiB: cmp.Or(c.memoryMiB, defaultMemoryMiB)}
 			limited := l.withMemory(row.MemoryMiB)
 			limited.linkMbps = c.linkMbps
+			limited.rtt = cmp.Or(c.rtt, limited.rtt)
 			limited.distantRTT = c.distantRTT
 			if c.behindProxy {
 				limited.settings = append(limited.settings, "--api-trusted-proxies=127.0.0.1/32")

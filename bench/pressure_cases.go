@@ -30,7 +30,7 @@ type pressureCase struct {
 	withSockets bool // the peak memory is that of peakWithSockets
 	prepare     func(context.Context, *target) (callerFactory, error)
 
-	distantRTT time.Duration // see testbed.distantRTT
+	rtt, distantRTT time.Duration // see testbed
 }
 
 // callerFactory returns the nth caller of a case, not yet connected.
@@ -69,6 +69,11 @@ func pressureCases() []pressureCase {
 		{name: "watches-many-keys", connections: 11_000, prepare: watchesWithManyKeys},
 		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
 		{name: "distant-follower", connections: 4, noControl: true, distantRTT: 150 * time.Millisecond, prepare: tinyWrites},
+		{
+			name: "distant-follower-values", connections: 12, noControl: true, distantRTT: 150 * time.Millisecond,
+			prepare: writesOfAllSizes,
+		},
+		{name: "distant-nodes", connections: 900, noControl: true, rtt: 200 * time.Millisecond, prepare: fullEntries},
 		{name: "busy-follower", connections: overloadConnections, noControl: true, prepare: busyFollower},
 		{name: "timestamp-saves", connections: 12, noControl: true, prepare: timestampSaves},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
@@ -461,6 +466,33 @@ func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
 func tinyWrites(ctx context.Context, p *target) (callerFactory, error) {
 	writes := pipelines(p, encodeCommand("INCR", "counter"))
 	return func(int) *caller { return writes(leaderNode) }, p.makeLeader(ctx, leaderNode)
+}
+
+// largeWrites returns callers that write 175 kB, and others that delete keys whose names are as long together. An
+// application has separate shares for the two.
+func largeWrites(p *target) (sets, deletions callerFactory) {
+	value := make([]byte, 175_000)
+	_, _ = rand.Read(value) // never fails
+	third := len(value) / 3
+	deletion := encodeCommand("DEL", "tiny", string(value[:third]), string(value[third:2*third]), string(value[2*third:]))
+	return pipelines(p, encodeCommand("SET", "blob", string(value))),
+		pipelines(p, encodeCommand("SET", "tiny", 1), deletion)
+}
+
+// writesOfAllSizes adds largeWrites at the leader to tinyWrites.
+func writesOfAllSizes(ctx context.Context, p *target) (callerFactory, error) {
+	tiny, err := tinyWrites(ctx, p)
+	sets, deletions := largeWrites(p)
+	kinds := []callerFactory{tiny, sets, deletions}
+	return func(nth int) *caller { return kinds[nth%len(kinds)](leaderNode) }, err
+}
+
+// fullEntries sends largeWrites and nestedLogins to all nodes.
+func fullEntries(ctx context.Context, p *target) (callerFactory, error) {
+	logins, err := nestedLogins(ctx, p)
+	sets, deletions := largeWrites(p)
+	kinds := []callerFactory{logins, sets, deletions}
+	return func(nth int) *caller { return kinds[nth%len(kinds)](nth / len(kinds)) }, err
 }
 
 // busyFollower sends values that are large but cheap to apply through the leader, and floods one follower with reads.

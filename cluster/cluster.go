@@ -353,15 +353,6 @@ func (c *Cluster) CommitIndex() uint64 {
 	return 0
 }
 
-// FollowerTimePerEntry returns how long the slowest responsive follower needs to receive one of many small entries. It
-// falls behind if they are proposed at shorter intervals. The result is 0 if this node replicates to no follower.
-func (c *Cluster) FollowerTimePerEntry() time.Duration {
-	if c.raft.Load() == nil { // then the transport may be missing, too
-		return 0
-	}
-	return c.transport.AppendLatency() / maxAppendEntries
-}
-
 // readBarrierIndex returns the last committed index that a read must wait for.
 func (c *Cluster) readBarrierIndex() uint64 {
 	return c.readBarrier.indexReadsMustAwait(c.CommitIndex())

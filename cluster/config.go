@@ -22,7 +22,7 @@ const (
 	MaxNameBytes = 128
 	// MaxBootstrapExpect limits the initial size of a cluster.
 	MaxBootstrapExpect = 9
-	// maxAppendEntries limits the log entries in one AppendEntries request.
+	// maxAppendEntries limits the entries that Raft reads at once, whatever their size. The transport adds small ones.
 	maxAppendEntries = 64
 	// maxRemovedIDs is how many ids of removed nodes the cluster retains. The oldest are dropped first.
 	maxRemovedIDs = 1024

@@ -35,6 +35,7 @@ func (c *Cluster) startRaft() error {
 		Streams:         c.link.RaftStreamLayer(),
 		Addresses:       c,
 		Timeout:         max(minRaftTimeout, 4*c.cfg.ElectionTimeout),
+		AppendAllowance: c.cfg.ElectionTimeout / 2,
 		TransferTimeout: c.cfg.ElectionTimeout,
 		Replicates:      c.isLeaderOfPeer,
 		Logger:          newRaftLogger(c.ctx, c.log, "raft-transport"),
@@ -94,7 +95,7 @@ func (c *Cluster) newRaft(rc *raft.Config) (r *raft.Raft, err error) {
 		}
 	}()
 	limited := readAheadLimit{LogStore: c.store.LogStore(), closed: c.ctx, applied: c.applied, commitIndex: c.CommitIndex}
-	log := c.transport.WithParallelAppend(meteredLog{limited, &c.appending})
+	log := c.transport.WrapLog(meteredLog{limited, &c.appending})
 	return raft.NewRaft(rc, c.fsm, log, c.store.StableStore(), c.store.SnapshotStore(), c.transport)
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
@@ -145,51 +144,6 @@ func TestFlowControl_ExpensiveWritesLetSlowUnreadyFollowerCatchUp(t *testing.T) 
 			return true
 		}
 	})
-}
-
-const distantRoundTrip = 400 * time.Millisecond
-
-// distantMember delays the entries for one member.
-type distantMember struct {
-	id       atomic.Pointer[string]
-	received atomic.Int64 // requests since id was set
-}
-
-func (d *distantMember) Request(cluster.RaftMessage) error { return nil }
-
-func (d *distantMember) Response(m cluster.RaftMessage) error {
-	if id := d.id.Load(); id != nil && string(m.ToID) == *id && m.Kind == cluster.RaftAppendEntries {
-		time.Sleep(distantRoundTrip)
-		d.received.Add(1)
-	}
-	return nil
-}
-
-// The follower receives at most 64 entries in a round trip, however small they are.
-func TestFlowControl_TinyWritesDoNotOutrunDistantFollower(t *testing.T) {
-	t.Parallel()
-	const writes = 400
-	distant := new(distantMember)
-	c := startCluster(t, 3, func(_ int, config *node.Config) { config.Cluster.Faults.Raft = distant })
-	lead := c.leader()
-	shop := c.namedApplication(t, "shop")(lead)
-	distant.id.Store(new(c.nodes[(lead+1)%3].NodeID()))
-	write := func() {
-		if err := execCommand(t, shop, "incr", "n"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	testutil.Eventually(t, "the leader to measure the follower", func() bool {
-		write()
-		return distant.received.Load() > 8
-	})
-	start := time.Now()
-	for range writes {
-		write()
-	}
-	if roundTrips := int(time.Since(start) / distantRoundTrip); writes > 64*roundTrips {
-		t.Errorf("the log gained %d entries in %d round trips", writes, roundTrips)
-	}
 }
 
 func TestReady_ReturnsOnlyOnceFollowerHasCaughtUp(t *testing.T) {

@@ -361,6 +361,7 @@ func (x *ReadIndexResponse) GetTimeMs() int64 {
 type WaitAppliedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	GainedWorkUs  int64                  `protobuf:"zigzag64,2,opt,name=gained_work_us,json=gainedWorkUs,proto3" json:"gained_work_us,omitempty"` // of the entries that the leader has applied since its previous request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +399,13 @@ func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
 func (x *WaitAppliedRequest) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
+	}
+	return 0
+}
+
+func (x *WaitAppliedRequest) GetGainedWorkUs() int64 {
+	if x != nil {
+		return x.GainedWorkUs
 	}
 	return 0
 }
@@ -948,9 +956,10 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
-	"\atime_ms\x18\x03 \x01(\x12R\x06timeMs\"*\n" +
+	"\atime_ms\x18\x03 \x01(\x12R\x06timeMs\"P\n" +
 	"\x12WaitAppliedRequest\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xde\x02\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
+	"\x0egained_work_us\x18\x02 \x01(\x12R\fgainedWorkUs\"\xde\x02\n" +
 	"\tHeartbeat\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\x12\x1c\n" +

@@ -33,39 +33,58 @@ type catchUpPacer struct {
 type followerProgress struct {
 	at      time.Duration // on the monotonic clock
 	applied uint64
+	work    time.Duration // see workMeter.total
 	age     time.Duration // see stalenessTracker.age; the maximum if unknown
 }
 
-// indexToAwait returns what the follower must apply before the writes after the leader's entry at index may go on.
-func (p *catchUpPacer) indexToAwait(index uint64, now followerProgress) uint64 {
+// leaderProgress is the leader's state when it holds writes back.
+type leaderProgress struct {
+	index      uint64        // of the entry after which they wait
+	gainedWork time.Duration // see workMeter.takeUnreported
+}
+
+// indexToAwait returns what the follower must apply before the leader's writes may go on.
+func (p *catchUpPacer) indexToAwait(leader leaderProgress, now followerProgress) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case now.age <= min(p.maxAge, contract.CaughtUpAge):
 		p.current = nil
 	case now.age > p.maxAge && p.current == nil:
-		p.current = &catchUp{previous: now, leaderIndex: index, goal: now.applied, grace: catchUpGrace}
+		p.current = &catchUp{previous: now, leaderIndex: leader.index, goal: now.applied, grace: catchUpGrace}
 	}
 	if p.current == nil {
-		return index
+		return leader.index
 	}
-	p.current.advance(index, now)
-	return min(index, p.current.goal)
+	p.current.advance(leader, now)
+	return min(leader.index, p.current.goal)
 }
 
 // catchUp is the state of one period in which a follower is not ready.
 type catchUp struct {
 	previous     followerProgress
 	leaderIndex  uint64        // the highest so far
+	leaderWork   time.Duration // gained in this period
 	goal         uint64        // what the follower should have applied
 	grace        time.Duration // left until writes wait; stalls do not use it up
 	stalledAfter time.Duration // on the monotonic clock
 
 	trialEnd time.Duration // on the monotonic clock; 0 while writes do not wait
-	trialLag uint64        // in entries, at the start of the trial
+	trialLag lag           // at the start of the trial
 }
 
-func (c *catchUp) advance(index uint64, now followerProgress) {
+// lag is how far a follower is behind. Either measure can grow while it catches up, if the entries that it applies are
+// much larger or much smaller than the new ones.
+type lag struct {
+	entries uint64
+	work    time.Duration // plus a constant
+}
+
+func (l lag) hasShrunkSince(before lag) bool {
+	return l.entries < before.entries || l.work < before.work
+}
+
+func (c *catchUp) advance(leader leaderProgress, now followerProgress) {
 	isStalled := now.at >= c.stalledAfter
 	if !isStalled {
 		c.grace -= now.at - c.previous.at
@@ -75,7 +94,8 @@ func (c *catchUp) advance(index uint64, now followerProgress) {
 	}
 	c.previous = now
 
-	gained := index - min(index, c.leaderIndex)
+	c.leaderWork += leader.gainedWork
+	gained := leader.index - min(leader.index, c.leaderIndex)
 	c.leaderIndex += gained
 	c.goal += gained + (gained+1)/2
 	if isStalled || c.grace > 0 {
@@ -85,13 +105,13 @@ func (c *catchUp) advance(index uint64, now followerProgress) {
 }
 
 func (c *catchUp) giveUpUnlessLagShrinks(now followerProgress) {
-	lag := c.leaderIndex - min(c.leaderIndex, now.applied)
+	current := lag{entries: c.leaderIndex - min(c.leaderIndex, now.applied), work: c.leaderWork - now.work}
 	switch {
 	case c.goal <= now.applied:
 		c.trialEnd = 0
 	case now.at < c.trialEnd:
-	case c.trialEnd == 0 || lag < c.trialLag:
-		c.trialEnd, c.trialLag = now.at+catchUpTrial, lag
+	case c.trialEnd == 0 || current.hasShrunkSince(c.trialLag):
+		c.trialEnd, c.trialLag = now.at+catchUpTrial, current
 	default:
 		c.goal, c.grace, c.trialEnd = now.applied, catchUpRetry, 0
 	}

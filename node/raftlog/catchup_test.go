@@ -9,22 +9,27 @@ import (
 
 // catchUpModel is a follower that starts 10,000 entries behind. Each step takes a second.
 type catchUpModel struct {
-	pacer          *raftlog.CatchUpPacer
-	now, age       time.Duration
-	index, applied uint64
+	raftlog.CatchUpState
+	pacer            *raftlog.CatchUpPacer
+	oldWork, newWork time.Duration // of each entry that the follower applies, and that the log gains
 }
 
 func newCatchUpModel() *catchUpModel {
-	return &catchUpModel{pacer: raftlog.NewCatchUpPacer(5 * time.Second), age: time.Minute, index: 10_000}
+	return &catchUpModel{
+		CatchUpState: raftlog.CatchUpState{Age: time.Minute, Index: 10_000},
+		pacer:        raftlog.NewCatchUpPacer(5 * time.Second), oldWork: time.Millisecond, newWork: time.Millisecond,
+	}
 }
 
 // run returns the number of entries for which the writes must wait after the last step.
 func (m *catchUpModel) run(steps int, gained, applied uint64) (awaited uint64) {
 	for range steps {
-		m.now += time.Second
-		m.index += gained
-		m.applied += applied
-		awaited = max(m.applied, m.pacer.IndexToAwait(m.index, m.applied, m.now, m.age)) - m.applied
+		m.Now += time.Second
+		m.Index += gained
+		m.GainedWork = time.Duration(gained) * m.newWork
+		m.Applied += applied
+		m.AppliedWork += time.Duration(applied) * m.oldWork
+		awaited = max(m.Applied, m.pacer.IndexToAwait(m.CatchUpState)) - m.Applied
 	}
 	return awaited
 }
@@ -68,6 +73,19 @@ func TestCatchUpPacer_GivesUpUnlessLagShrinks(t *testing.T) {
 	wantAwaited(t, "in the next trial", m.run(1, 10, 9), 6)
 }
 
+func TestCatchUpPacer_OneShrinkingMeasureOfLagSuffices(t *testing.T) {
+	t.Parallel()
+	m := newCatchUpModel()
+	m.newWork = time.Microsecond
+	m.run(16, 100, 10)
+	wantAwaited(t, "while the log gains many tiny entries", m.run(20, 100, 10), 2800)
+
+	m = newCatchUpModel()
+	m.oldWork = time.Microsecond
+	m.run(16, 10, 11)
+	wantAwaited(t, "while the follower applies tiny entries", m.run(20, 10, 11), 80)
+}
+
 func TestCatchUpPacer_LastsUntilFollowerIsReady(t *testing.T) {
 	t.Parallel()
 	m := newCatchUpModel()
@@ -75,7 +93,7 @@ func TestCatchUpPacer_LastsUntilFollowerIsReady(t *testing.T) {
 		age  time.Duration
 		want uint64
 	}{{5 * time.Second, 10_000}, {6 * time.Second, 0}, {2 * time.Second, 0}, {time.Second, 10_000}, {time.Minute, 0}} {
-		m.age = step.age
+		m.Age = step.age
 		wantAwaited(t, "at an age of "+step.age.String(), m.run(1, 10, 10), step.want)
 	}
 }

@@ -105,16 +105,18 @@ type CatchUpPacer = catchUpPacer
 // NewCatchUpPacer returns the pacer of a node with the given request timeout.
 func NewCatchUpPacer(maxAge time.Duration) *CatchUpPacer { return &catchUpPacer{maxAge: maxAge} }
 
-// IndexToAwait exposes indexToAwait.
-func (p *catchUpPacer) IndexToAwait(index, applied uint64, now, age time.Duration) uint64 {
-	return p.indexToAwait(index, followerProgress{at: now, applied: applied, age: age})
+// CatchUpState exposes leaderProgress and followerProgress.
+type CatchUpState struct {
+	Now, Age                time.Duration
+	Index, Applied          uint64
+	GainedWork, AppliedWork time.Duration
 }
 
-// NewEntryPacer exposes newEntryPacer.
-var NewEntryPacer = newEntryPacer
-
-// PauseAfterEntry exposes pauseAfterEntry.
-func (p entryPacer) PauseAfterEntry() time.Duration { return p.pauseAfterEntry() }
+// IndexToAwait exposes indexToAwait.
+func (p *catchUpPacer) IndexToAwait(s CatchUpState) uint64 {
+	follower := followerProgress{at: s.Now, applied: s.Applied, work: s.AppliedWork, age: s.Age}
+	return p.indexToAwait(leaderProgress{index: s.Index, gainedWork: s.GainedWork}, follower)
+}
 
 // Tracker exposes the tracking of this node's batches.
 type Tracker = batchAttemptTracker

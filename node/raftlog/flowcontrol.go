@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -46,7 +47,8 @@ func (f *flowController) chargeEntry(ctx context.Context, items []*batchSubmissi
 
 // awaitFollowers waits until the responsive followers have applied the entry at index, or until ctx is done.
 func (l *Log) awaitFollowers(ctx context.Context, index uint64) {
-	payload, err := proto.Marshal(&nodepb.WaitAppliedRequest{Index: index})
+	gained := l.applyWork.takeUnreported()
+	payload, err := proto.Marshal(&nodepb.WaitAppliedRequest{Index: index, GainedWorkUs: gained.Microseconds()})
 	if err != nil {
 		return
 	}
@@ -71,6 +73,23 @@ func (l *Log) handleWaitApplied(ctx context.Context, _ cluster.Identity, payload
 	if !known {
 		age = math.MaxInt64
 	}
-	now := followerProgress{at: l.config.Clock.Monotonic(), applied: l.cluster.AppliedIndex(), age: age}
-	return nil, l.cluster.WaitApplied(ctx, l.catchUp.indexToAwait(request.Index, now))
+	leader := leaderProgress{index: request.Index, gainedWork: time.Duration(request.GainedWorkUs) * time.Microsecond}
+	now := followerProgress{
+		at: l.config.Clock.Monotonic(), applied: l.cluster.AppliedIndex(), work: l.applyWork.total(), age: age,
+	}
+	return nil, l.cluster.WaitApplied(ctx, l.catchUp.indexToAwait(leader, now))
+}
+
+// workMeter sums the batching.Load.ReplicaWork of the entries that this node has applied since its start. The zero
+// value is ready to use. It is safe for concurrent use.
+type workMeter struct{ applied, reported atomic.Int64 }
+
+func (m *workMeter) add(load batching.Load) { m.applied.Add(int64(load.ReplicaWork())) }
+
+func (m *workMeter) total() time.Duration { return time.Duration(m.applied.Load()) }
+
+// takeUnreported returns the work since its previous call. Of concurrent calls, only the sum is exact.
+func (m *workMeter) takeUnreported() time.Duration {
+	applied := m.applied.Load()
+	return time.Duration(applied - m.reported.Swap(applied))
 }

@@ -23,16 +23,14 @@ type leader struct {
 	kick     chan struct{} // capacity 1: requests an entry that advances time past an overdue deadline
 	applying chan struct{} // capacity 1: see onApplying
 
-	heartbeats   *heartbeatSender
-	entryPacer   entryPacer
-	removalPacer removalPacer  // used only by tick
-	requests     atomic.Uint64 // count of read index requests and write entries
+	heartbeats *heartbeatSender
+	pacer      removalPacer  // of removals; used only by tick
+	requests   atomic.Uint64 // count of read index requests and write entries
 }
 
 func newLeader(log *Log) *leader {
 	return &leader{
 		log: log, kick: make(chan struct{}, 1), applying: make(chan struct{}, 1), heartbeats: newHeartbeatSender(log),
-		entryPacer: newEntryPacer(func() time.Duration { return log.cluster.FollowerTimePerEntry() }),
 	}
 }
 
@@ -125,10 +123,6 @@ func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 		}
 		finished := l.proposeEntry(epoch, items)
 		flow.chargeEntry(ctx, items)
-		if pause := l.entryPacer.pauseAfterEntry(); pause > 0 {
-			time.Sleep(pause) // too short to need ctx
-			l.log.metrics.flowControlSeconds.Add(pause.Seconds())
-		}
 		if previous != nil {
 			awaitEither(ctx, previous, nil)
 		}

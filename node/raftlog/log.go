@@ -74,6 +74,7 @@ type Log struct {
 	liveness  *memberLivenessCounts
 	barriers  barrierQueue
 	catchUp   catchUpPacer
+	applyWork workMeter
 
 	lastFullDisks atomic.Pointer[nodepb.FullDisks] // the leader's last decision; nil = none since the start
 	reserveShares batching.EntryShares             // see submitToReserve

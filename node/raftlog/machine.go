@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/node/batching"
 )
 
 // clusterFSM adapts the replicated state to cluster.StateMachine and delivers results to the waiting batches. Its
@@ -27,6 +28,7 @@ func (f *clusterFSM) Apply(entries []cluster.Entry) error {
 			return err
 		}
 		f.log.metrics.applySeconds.Observe(time.Since(started).Seconds())
+		f.log.applyWork.add(batching.Load{Bytes: len(e.Data), Work: applied.Work.Duration()})
 		f.log.hooks.Applied(applied)
 		f.deliverResults(e, applied)
 		f.log.barriers.run()

@@ -36,7 +36,7 @@ func newMetrics() *metrics {
 	m.removals = m.Counter("removals_total", "Log entries written only to remove expired sessions, at the leader.")
 	m.clockSpread = m.Gauge("clock_skew_seconds", "Difference between the voters' wall clocks as the leader last saw it.")
 	m.flowControlSeconds = m.Counter("flow_control_seconds_total",
-		"Time for which this node held back writes for a slow node or a throttled store.")
+		"Time for which this node held back expensive writes for a lagging node or a throttled store.")
 	return m
 }
 

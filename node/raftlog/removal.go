@@ -44,8 +44,7 @@ func (l *leader) removeExpiredSessions(ctx context.Context, epoch uint64) {
 		if !l.proposeExpiredSessionRemoval(ctx, epoch, clock) {
 			return
 		}
-		rest := l.removalPacer.nextPause(time.Since(started), l.requests.Load() != requests)
-		rest = max(rest, l.entryPacer.pauseAfterEntry())
+		rest := l.pacer.nextPause(time.Since(started), l.requests.Load() != requests)
 		if !l.pauseOrCommitLeaderTime(ctx, epoch, min(rest, untilTick)) {
 			return
 		}
@@ -72,7 +71,7 @@ func (l *leader) pauseOrCommitLeaderTime(ctx context.Context, epoch uint64, d ti
 func (l *leader) proposeExpiredSessionRemoval(ctx context.Context, epoch uint64, clockMS int64) bool {
 	l.log.metrics.removals.Inc()
 	entry := batching.AppendEncodedExpiryEntry(nil, l.log.machine.FormatLevel(), clockMS, epoch,
-		l.removalPacer.batchSize(time.Now()))
+		l.pacer.batchSize(time.Now()))
 	return awaitProposal(ctx, l.log.cluster.ProposeInvisibleToReads(entry))
 }
 

@@ -28,7 +28,7 @@ func newMetrics() *metrics {
 	m.snapshots = m.Counter("store_snapshots_total", "Snapshots that this server has written into the store.")
 	m.swept = m.Counter("store_swept_total", "Leftovers of stopped servers that this server has deleted from the store.")
 	m.flowControlSeconds = m.Counter("flow_control_seconds_total",
-		"Time for which this node held back writes for a slow node or a throttled store.")
+		"Time for which this node held back expensive writes for a lagging node or a throttled store.")
 	return m
 }
 

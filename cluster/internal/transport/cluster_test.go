@@ -93,7 +93,7 @@ func startOn(
 	}
 	log := on(m.log)
 	if guarded, ok := tr.(*transport.Transport); ok {
-		log = guarded.WithParallelAppend(log)
+		log = guarded.WrapLog(log)
 	}
 	node, err := raft.NewRaft(cfg, m.state, log, m.log, raft.NewDiscardSnapshotStore(), tr)
 	if err != nil {

@@ -27,7 +27,7 @@ type commitNotifier struct {
 type followerProgress struct {
 	addr   raft.ServerAddress
 	last   raft.AppendEntriesRequest // last acknowledged request, without entries; PrevLogEntry is its last index
-	at     time.Time                 // when last was acknowledged
+	at     time.Time                 // when the follower last accepted a request
 	commit uint64                    // highest commit index sent in the term of last
 	busy   bool
 }
@@ -44,6 +44,7 @@ func (c *commitNotifier) recordAck(id raft.ServerID, addr raft.ServerAddress, ar
 	if args.Term < p.last.Term {
 		return
 	}
+	p.at = time.Now()
 	if args.Term > p.last.Term {
 		p.commit = 0
 	} else if args.PrevLogEntry+uint64(len(args.Entries)) < p.last.PrevLogEntry {
@@ -51,7 +52,6 @@ func (c *commitNotifier) recordAck(id raft.ServerID, addr raft.ServerAddress, ar
 	}
 	p.addr = addr
 	p.last = *args
-	p.at = time.Now()
 	p.last.Entries = nil
 	if n := len(args.Entries); n > 0 {
 		p.last.PrevLogEntry, p.last.PrevLogTerm = args.Entries[n-1].Index, args.Entries[n-1].Term

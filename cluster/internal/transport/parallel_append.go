@@ -11,17 +11,12 @@ import (
 // the follower is alive.
 const maxAckAge = 100 * time.Millisecond
 
-// WithParallelAppend wraps the log of a raft instance that uses this transport, so that followers write new entries
-// while the leader writes them. Raft sends entries only after its own write and therefore waits for two disks in
-// sequence. The wrapper sends them immediately to each follower known to have all earlier entries. When raft sends them
-// later, it gets the cached response.
+// parallelAppendLog lets followers write new entries while the leader writes them. Raft sends entries only after its
+// own write and therefore waits for two disks in sequence. This wrapper sends them immediately to each follower known
+// to have all earlier entries. When raft sends them later, it gets the cached response.
 //
 // This is safe because an entry is committed once a majority has written it, and raft counts the leader only after its
 // own write. See section 10.2.1 of the Raft thesis, and docs/adr/0097.
-func (t *Transport) WithParallelAppend(log raft.LogStore) raft.LogStore {
-	return &parallelAppendLog{LogStore: log, transport: t}
-}
-
 type parallelAppendLog struct {
 	raft.LogStore
 	transport *Transport
@@ -75,7 +70,7 @@ func (t *Transport) replicateBeforeLocalWrite(logs []*raft.Log) {
 	if len(logs) == 0 || t.unreachable.needed == nil || logs[0].Type == raft.LogConfiguration {
 		return
 	}
-	if countEntriesWithinLimit(logs) < len(logs) {
+	if countEntriesWithin(logs, unsplitBytes) < len(logs) {
 		return // sendAppendInParts sends them after the write
 	}
 	first, newest := logs[0], logs[len(logs)-1]
@@ -94,20 +89,20 @@ func (t *Transport) replicateBeforeLocalWrite(logs []*raft.Log) {
 			defer close(sent.done)
 			var response raft.AppendEntriesResponse
 			sent.err = t.sendAppend(f.id, f.addr, &f.request, &response)
-			if sent.err == nil && response.Success && response.Term == f.request.Term {
+			if sent.err == nil && isAccepted(&f.request, &response) {
 				t.commits.recordAck(f.id, f.addr, &f.request)
 			}
 		}()
 	}
 }
 
-// skipEntriesSentInParallel waits for the response to entries that were sent early, and returns the request that
-// remains to be sent:
+// skipAckedEntries handles entries that were sent early: during the leader's write, or with those before them. It
+// waits for their response, and returns the request that remains to be sent:
 //
 //   - args, if these entries were not sent early or the follower did not accept them
 //   - a request without entries, if the response is too old
 //   - nil otherwise, with resp filled in
-func (t *Transport) skipEntriesSentInParallel(
+func (t *Transport) skipAckedEntries(
 	id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (*raft.AppendEntriesRequest, error) {
 	if len(args.Entries) == 0 {

@@ -70,7 +70,7 @@ func (s *server) start() {
 	})
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger, cfg.MaxAppendEntries = s.id(), hclog.NewNullLogger(), 4
-	node, err := raft.NewRaft(cfg, checkingFSM{l.state, s.history, l}, tr.WithParallelAppend(diskLog{s.log, s, l}),
+	node, err := raft.NewRaft(cfg, checkingFSM{l.state, s.history, l}, tr.WrapLog(diskLog{s.log, s, l}),
 		voteStore{s.votes, l}, raft.NewDiscardSnapshotStore(), tr)
 	if err != nil {
 		s.Fatal(err)

@@ -23,6 +23,9 @@ type StreamConfig struct {
 	// Timeout limits one RPC. A snapshot gets as much for each 256 KiB, while it makes progress. Lower values detect a
 	// dead peer sooner, but resend entries to a peer with a slow disk. Default 10 s.
 	Timeout time.Duration
+	// AppendAllowance is how much longer than a small request a large one should take. It must be well below the
+	// leader's lease, because a follower responds to no heartbeat during its write. Default 250 ms.
+	AppendAllowance time.Duration
 	// TransferTimeout limits TimeoutNow, including its dial. Default 10 s.
 	TransferTimeout time.Duration
 	// Replicates makes messages wait for an unreachable follower; see EnableFollowerBackoff. Default: they fail
@@ -59,6 +62,7 @@ func NewStreamTransport(cfg StreamConfig) (*Transport, error) {
 		Logger:                  cfg.Logger,
 	}), cfg.Faults)
 	t.poolSize = cfg.MaxPool
+	t.sizer.allowance = cmp.Or(cfg.AppendAllowance, defaultAppendAllowance)
 	t.transferTimeout = cmp.Or(cfg.TransferTimeout, defaultTimeout)
 	t.EnableFollowerBackoff(cfg.Replicates)
 	return t, nil

@@ -26,7 +26,7 @@ type InnerTransport interface {
 //   - No pipeline (hashicorp/raft#612, #611): see AppendEntriesPipeline.
 //   - No commit index beyond the entries a request verifies: see AppendEntries.
 //   - No growing backoff for an unreachable follower: see EnableFollowerBackoff.
-//   - No request with more than maxAppendBytes of entries: see sendAppendInParts.
+//   - No request that is too large or too small for its follower: see sendAppendInParts.
 //   - No failure because a pooled connection was closed: see send.
 //   - Pre-vote and Close are forwarded.
 //
@@ -36,7 +36,8 @@ type Transport struct {
 	faults          FaultInjector
 	commits         commitNotifier
 	parallelAppends parallelAppendTracker
-	latencies       appendLatencies
+	sizer           appendSizer
+	log             raft.LogStore // nil until WrapLog
 	unreachable     *unreachableFollowers
 	poolSize        int           // idle connections that the inner transport keeps per peer
 	transferTimeout time.Duration // see StreamConfig
@@ -57,8 +58,16 @@ func New(inner InnerTransport, faults FaultInjector) *Transport {
 	t.transferTimeout = defaultTimeout
 	t.commits = commitNotifier{send: t.sendAppend, peers: map[raft.ServerID]*followerProgress{}}
 	t.parallelAppends.peers = map[raft.ServerID]*parallelAppendRPC{}
-	t.latencies.followers = map[raft.ServerID]appendLatency{}
+	t.sizer = appendSizer{allowance: defaultAppendAllowance, followers: map[raft.ServerID]appendSize{}}
 	return t
+}
+
+// WrapLog returns the log store for the raft instance that uses this transport. Call it once, before raft starts. The
+// transport then sends new entries while the leader writes them (see parallelAppendLog), and reads the log to send a
+// lagging follower more entries than raft asks for (see withCommittedEntries).
+func (t *Transport) WrapLog(log raft.LogStore) raft.LogStore {
+	t.log = log
+	return &parallelAppendLog{LogStore: log, transport: t}
 }
 
 // SetHeartbeatHandler implements raft.Transport and ignores the handler. raft.NetworkTransport would call it on the
@@ -93,7 +102,7 @@ func (t *Transport) AppendEntries(
 	if _, err := t.unreachable.awaitReachable(id, term); err != nil {
 		return err
 	}
-	args, err := t.skipEntriesSentInParallel(id, args, resp)
+	args, err := t.skipAckedEntries(id, args, resp)
 	if err == nil && args == nil {
 		return nil
 	}
@@ -127,16 +136,11 @@ func (t *Transport) sendAppend(
 		bounded.LeaderCommitIndex = verified
 		args = &bounded
 	}
-	sent := time.Now()
 	err := t.send(kind, id, addr, func() error { return t.InnerTransport.AppendEntries(id, addr, args, resp) })
-	if err != nil {
-		return err
-	}
-	t.latencies.observe(id, sent, resp.Success && len(args.Entries) > 0)
-	if !resp.Success {
+	if err == nil && !resp.Success {
 		t.commits.resetFollower(id)
 	}
-	return nil
+	return err
 }
 
 // RequestVote implements raft.Transport.
