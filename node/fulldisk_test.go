@@ -402,7 +402,7 @@ func TestFullDisk_ShareAtOneNodeCausesSnapshot(t *testing.T) {
 	}
 }
 
-func TestFullDisk_UnknownKeysHaveSmallShare(t *testing.T) {
+func TestFullDisk_UnknownKeysUseNoReserve(t *testing.T) {
 	t.Parallel()
 	const sharedBytes, entryBytes = 300 << 10, 500 // the latter is about what one logout takes in BoltDB
 	var free atomic.Uint64
@@ -415,14 +415,10 @@ func TestFullDisk_UnknownKeysHaveSmallShare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	accepted := 0
-	for ; accepted*entryBytes < sharedBytes/6; accepted++ {
-		if _, err = c.nodes[0].Logout(t.Context(), with(unknown)); err != nil {
-			break
+	for i := range sharedBytes / entryBytes {
+		if _, err := c.nodes[0].Logout(t.Context(), with(unknown)); err != nil {
+			t.Fatalf("logout %d of an unknown key: %v", i+1, err)
 		}
-	}
-	if accepted == 0 || !errors.Is(err, contract.ErrNoSpace) {
-		t.Errorf("got %v after %d logouts, want ErrNoSpace within a sixth of the space", err, accepted)
 	}
 	if _, err := c.nodes[0].Logout(t.Context(), with(known.Key)); err != nil {
 		t.Errorf("the logout of a session: %v", err)

@@ -15,7 +15,7 @@ import (
 // The groups of flows besides those of the applications.
 const (
 	groupRevocations   = "revocations"   // logouts and revocations without an application's key
-	groupUnknownKeys   = "unknown keys"  // logouts with a key that this node does not know, which any client can send
+	groupUnknownKeys   = "unknown keys"  // logouts with a key that has just ended or is superseded, which has no owner
 	groupLogins        = "logins"        // the steps of logins, which would otherwise each wait a turn of all active users
 	groupServices      = "services"      // the last step of the logins that a service sends, which can be many and large
 	groupRequests      = "requests"      // all other requests by REST, forward auth, pages and compatibility protocols
@@ -70,8 +70,8 @@ func ClusterFlow() Flow { return Flow{Group: groupCluster} }
 // IsCluster reports whether f holds the writes of the nodes and of operators.
 func (f Flow) IsCluster() bool { return f.Group == groupCluster }
 
-// IsUnauthenticated reports whether f holds writes that any client can cause: logouts with keys that this node does not
-// know, or password attempts and their failures.
+// IsUnauthenticated reports whether f holds writes that need no valid key: logouts with keys that have just become
+// invalid, or password attempts and their failures.
 func (f Flow) IsUnauthenticated() bool {
 	return f.Group == groupUnknownKeys || f == Flow{Group: groupLogins}
 }

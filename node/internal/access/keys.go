@@ -83,11 +83,18 @@ func (ks *Keys) sessionBySupersededKey(k session.Key) (fsm.SessionRecord, bool) 
 	return r, found && k.MatchesSessionNumber(r.Number)
 }
 
-func (ks *Keys) sessionByAnyKey(k session.Key) (fsm.SessionRecord, bool) {
+// sessionAffectedBy finds the session on which a write with a key can have an effect. A superseded key revokes its
+// session. If that is device-bound, the key is only reported, and only once.
+func (ks *Keys) sessionAffectedBy(k session.Key) (fsm.SessionRecord, bool) {
 	if r, active := ks.Session(k); active {
 		return r, true
 	}
-	return ks.sessionBySupersededKey(k)
+	r, found := ks.sessionBySupersededKey(k)
+	if !found {
+		return fsm.SessionRecord{}, false
+	}
+	isReported := ks.fsm.DescribeKey(k.Hash()).IsSuperseded && ks.fsm.IsKeyReuseReported(r.ID)
+	return r, !isReported
 }
 
 // find looks up the active session of a presented key and enforces its address binding. Under a strict policy a
@@ -172,13 +179,14 @@ func holderOf(r *fsm.SessionRecord) fairqueue.Principal {
 	return fairqueue.Principal{Name: r.User}
 }
 
-// AdmitTarget applies admit and the check of the session number to the key of the session that c acts on, which is
-// about to be sent to the log. The state machine cannot make these checks, because it sees only the key's hash. A key
-// or a service's policy that is unknown to this node may just have been added on another one.
+// AdmitTarget reports whether to send the key of the session that c acts on to the log. It applies admit and the check
+// of the session number, which the state machine cannot, because it sees only the key's hash. An unknown key is not
+// sent either, or any client could fill the log. A result of false holds for a linearizable read, because the key or
+// the service's policy may just have been added on another node.
 func (ks *Keys) AdmitTarget(ctx context.Context, c contract.Call) (bool, error) {
 	which := targetKeyOf(c)
 	k := which.presentedIn(c).Key
-	if r, found := ks.sessionByAnyKey(k); found {
+	if r, found := ks.sessionAffectedBy(k); found {
 		if admitted, _ := ks.admit(c, which, r); admitted {
 			return true, nil
 		}
@@ -186,8 +194,8 @@ func (ks *Keys) AdmitTarget(ctx context.Context, c contract.Call) (bool, error) 
 	if err := ks.core.CatchUp(ctx); err != nil {
 		return false, err
 	}
-	if r, found := ks.sessionByAnyKey(k); found {
+	if r, found := ks.sessionAffectedBy(k); found {
 		return ks.admit(c, which, r)
 	}
-	return !k.HasSessionNumber(), nil
+	return false, nil
 }
