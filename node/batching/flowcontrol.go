@@ -19,20 +19,23 @@ const (
 
 // FlowControl slows each group's expensive writes down to the speed at which the other replicas apply them. A commit
 // waits for no other replica's apply, so one with less processor time than the writer would otherwise fall behind until
-// all requests there fail. It is not safe for concurrent use.
+// all requests there fail. It is safe for concurrent use, except for Wait.
 type FlowControl struct {
 	hold    func(group string) (release func())
 	maxHold time.Duration
-
-	windows map[string]flowWindow // by HoldGroup
 	holds   sync.WaitGroup
+
+	mu      sync.Mutex
+	windows map[string]flowWindow // by HoldGroup
 }
 
-// flowWindow is the work that a group has added since it last waited for the replicas.
+// flowWindow is the work that a group has added since it last began to wait for the replicas.
 type flowWindow struct {
-	opened time.Time // with work that is carried over, the latest end of the hold
+	opened time.Time // zero during the hold, whose time counts only for the previous window
 	work   time.Duration
 }
+
+func (w flowWindow) isHeld() bool { return w.opened.IsZero() }
 
 // NewFlowControl returns a FlowControl. hold must keep the commands with a HoldGroup out of the log until release is
 // called.
@@ -42,14 +45,16 @@ func NewFlowControl(requestTimeout time.Duration, hold func(group string) (relea
 
 // Charge counts work that a group has added to the log. If the group's window is full, it holds the group back while
 // awaitReplicas runs on another goroutine. The context of awaitReplicas has the deadline by which it should return.
-// Charge does not block.
+// The work of commands that were in flight at the start of a hold counts towards the next. Charge does not block.
 func (f *FlowControl) Charge(
 	ctx context.Context, group string, work time.Duration, awaitReplicas func(context.Context),
 ) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	group = HoldGroup(group)
-	window := f.addToWindow(group, work)
+	window := f.addToWindowLocked(group, work)
 	if window.work >= flowWindowWork {
-		f.endWindow(ctx, group, awaitReplicas)
+		f.endWindowLocked(ctx, group, awaitReplicas)
 	}
 }
 
@@ -57,40 +62,59 @@ func (f *FlowControl) Charge(
 func (f *FlowControl) ChargeAndHold(
 	ctx context.Context, group string, work time.Duration, awaitReplicas func(context.Context),
 ) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	group = HoldGroup(group)
-	f.addToWindow(group, work)
-	f.endWindow(ctx, group, awaitReplicas)
+	f.addToWindowLocked(group, work)
+	f.endWindowLocked(ctx, group, awaitReplicas)
 }
 
-func (f *FlowControl) addToWindow(group string, work time.Duration) flowWindow {
-	now := time.Now()
-	window, open := f.windows[group]
-	holdEndedEarly := now.Before(window.opened) // then the replicas have applied the work that was carried over
-	if !open || holdEndedEarly {
-		window = flowWindow{opened: now}
+func (f *FlowControl) addToWindowLocked(group string, work time.Duration) flowWindow {
+	window, exists := f.windows[group]
+	if !exists {
+		window.opened = time.Now()
 	}
 	window.work += work
 	f.windows[group] = window
 	return window
 }
 
-func (f *FlowControl) endWindow(ctx context.Context, group string, awaitReplicas func(context.Context)) {
-	now, window := time.Now(), f.windows[group]
-	delete(f.windows, group)
-	remaining := window.work*MaxFlowSlowdown - now.Sub(window.opened)
-	if remaining <= 0 {
+func (f *FlowControl) endWindowLocked(ctx context.Context, group string, awaitReplicas func(context.Context)) {
+	window := f.windows[group]
+	if window.isHeld() {
 		return
 	}
-	if excess := remaining - f.maxHold; excess > 0 { // the hold is too short for this work, so the next one comes sooner
-		f.windows[group] = flowWindow{opened: now.Add(f.maxHold), work: min(excess/MaxFlowSlowdown, flowWindowWork)}
+	remaining := window.work*MaxFlowSlowdown - time.Since(window.opened)
+	if remaining <= 0 {
+		delete(f.windows, group)
+		return
 	}
+	f.windows[group] = flowWindow{}
 	release := f.hold(group)
+	deadline := time.Now().Add(min(remaining, f.maxHold))
 	f.holds.Go(func() {
 		defer release()
-		ctx, cancel := context.WithTimeout(ctx, min(remaining, f.maxHold))
+		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		awaitReplicas(ctx)
+		var carried time.Duration
+		if remaining > f.maxHold && !time.Now().Before(deadline) { // the hold was too short, so the next one comes sooner
+			carried = min((remaining-f.maxHold)/MaxFlowSlowdown, flowWindowWork)
+		}
+		f.endHold(group, carried)
 	})
+}
+
+// endHold opens a group's next window, if there is work for it.
+func (f *FlowControl) endHold(group string, carried time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	work := f.windows[group].work + carried
+	if work == 0 {
+		delete(f.windows, group)
+		return
+	}
+	f.windows[group] = flowWindow{opened: time.Now(), work: work}
 }
 
 // Wait waits until all holds have ended. They end early once the context of Charge is done.

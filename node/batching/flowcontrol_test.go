@@ -31,3 +31,22 @@ func TestFlowControl_HoldsOncePerWindowWhileReplicasKeepUp(t *testing.T) {
 		}
 	})
 }
+
+// The second charge of each pair is that of a batch that was already in flight.
+func TestFlowControl_WorkInFlightDoesNotRaiseMinimumRate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const step = 6 * time.Millisecond
+		f := batching.NewFlowControl(5*time.Second, func(string) func() { return func() {} })
+		stuck := func(ctx context.Context) { <-ctx.Done() }
+		var work time.Duration
+		for began := time.Now(); time.Since(began) < time.Minute; work += 2 * step {
+			f.Charge(t.Context(), "shop", step, stuck)
+			f.Charge(t.Context(), "shop", step, stuck)
+			f.Wait()
+		}
+		if share := work.Minutes(); share < 0.05 || share > 0.06 {
+			t.Errorf("got a share of %.3f, want about 0.05", share)
+		}
+	})
+}
