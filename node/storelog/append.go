@@ -187,7 +187,7 @@ func (l *Log) writeBatchRecord(h *logHead, b *batching.Batch, maxExpiries int) (
 // writeEntryRecord writes a log entry to the store. The entry is not committed until the log's head record refers to
 // it.
 func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiries int) (*pendingWrite, error) {
-	w := &pendingWrite{id: newID(), history: h.History, commands: commands}
+	w := &pendingWrite{history: h.History, commands: commands}
 	w.after = h.Number
 	w.recent = h.Recent
 	w.clockMS = l.clock.nowMS()
@@ -199,6 +199,7 @@ func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiri
 	} else {
 		w.data = batching.AppendEncodedExpiryEntry(nil, level, w.clockMS, term, maxExpiries)
 	}
+	w.id = newEntryID(len(w.data))
 	version, err := l.putEntryRecord(w)
 	if err != nil {
 		return nil, err

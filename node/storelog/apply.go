@@ -16,8 +16,6 @@ import (
 const (
 	// term is the constant term of all entries: there are no leaders.
 	term = 1
-	// entriesPerRead is the number of entries per read request: at most 4 MiB.
-	entriesPerRead = 16
 	// maxMissingRetries is how many times a missing log entry is attributed to a concurrent compaction before it counts as
 	// lost.
 	maxMissingRetries = 3
@@ -127,7 +125,9 @@ func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 			return err
 		}
 	}
-	for misses := 0; ; {
+	l.lag.begin()
+	defer l.lag.finish(l.ctx)
+	for misses := 0; ; latest = true {
 		err := l.applyUpToHead(ctx, h)
 		if latest && errors.Is(err, errDiverged) {
 			h, err = l.reloadFromSnapshot(ctx, h)
@@ -138,17 +138,42 @@ func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 			return nil
 		case errors.Is(err, errMissingRecord):
 			misses++
-			if misses > maxMissingRetries {
-				l.reportGap(ctx, h)
-				return errGap(l.position.number)
-			}
-		case !errors.Is(err, errDiverged) && !errors.Is(err, ErrChanged):
+			h, err = l.readHeadAfterMiss(ctx, h, misses)
+		case errors.Is(err, errDiverged), errors.Is(err, ErrChanged):
+			h, err = l.readHead(ctx)
+		}
+		if err != nil {
 			return err
 		}
-		if h, err = l.readHead(ctx); err != nil {
-			return err
-		}
-		latest = true
+	}
+}
+
+// readHeadAfterMiss returns the head for the next attempt, after a record of broken was missing. misses includes that
+// attempt. After too many, it returns their cause instead.
+func (l *Log) readHeadAfterMiss(ctx context.Context, broken *logHead, misses int) (*logHead, error) {
+	h, err := l.readHead(ctx)
+	if err != nil {
+		return nil, err
+	}
+	isCompacted := h.Snapshot.ID != broken.Snapshot.ID
+	if isCompacted {
+		l.overtaken = true
+	}
+	switch {
+	case misses <= maxMissingRetries:
+		return h, nil
+	case isCompacted:
+		return nil, errOvertaken()
+	}
+	l.reportGap(ctx, broken)
+	return nil, errGap(l.position.number)
+}
+
+func errOvertaken() error {
+	return &session.Error{
+		Code: session.CodeUnavailable, RetryAfter: time.Second,
+		Message: "the other servers compact the log before this server has read it; check its link to the store and its " +
+			"processors, or reduce the writes",
 	}
 }
 
@@ -156,6 +181,7 @@ func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 func (l *Log) recordAppliedHead(h *logHead) {
 	known := l.known.Load()
 	l.known.Store(h)
+	l.overtaken = false
 	if known != nil && known.KeyChange != 0 && h.KeyChange == 0 && h.Key == l.self.Key {
 		l.logger.Info("re-encryption finished", "key", l.config.Keys.ID())
 	}
@@ -193,7 +219,14 @@ func (l *Log) applyUpToHead(ctx context.Context, h *logHead) error {
 			return err
 		}
 	}
-	if err := l.loadNewestCompleteSnapshot(ctx, h); err != nil {
+	var err error
+	load := func() { err = l.loadNewestCompleteSnapshot(ctx, h) }
+	if l.overtaken { // not at the first attempt, or each restart would slow the writers down
+		l.lag.work(ctx, load)
+	} else {
+		load()
+	}
+	if err != nil {
 		return err
 	}
 	return l.applyEntriesUpToHead(ctx, h)
@@ -221,7 +254,7 @@ func (l *Log) applyEntriesUpToHead(ctx context.Context, h *logHead) error {
 	var ids []string
 	if h.Number > l.position.number {
 		var err error
-		if ids, err = l.entryIDsFrom(ctx, h, max(1, l.position.number)); err != nil {
+		if ids, err = l.entryIDsFromPosition(ctx, h); err != nil {
 			return err
 		}
 		if l.position.number > 0 {
@@ -233,6 +266,16 @@ func (l *Log) applyEntriesUpToHead(ctx context.Context, h *logHead) error {
 	}
 	l.history.Store(&h.History)
 	return l.applyEntries(ctx, ids)
+}
+
+// entryIDsFromPosition returns the ids of the last applied entry, if there is one, and of the later ones up to h.
+func (l *Log) entryIDsFromPosition(ctx context.Context, h *logHead) (ids []string, err error) {
+	var backlogBytes int
+	if h.Number-l.position.number >= recentIDs { // then it reads entries
+		backlogBytes = estimateBytes(splitIDs(h.Recent))
+	}
+	l.lag.read(ctx, backlogBytes, func() { ids, err = l.entryIDsFrom(ctx, h, max(1, l.position.number)) })
+	return ids, err
 }
 
 // reloadFromSnapshot discards the applied state, part of which the store has lost, and reloads from the store's
@@ -280,13 +323,9 @@ func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string, r
 }
 
 func (l *Log) applyEntries(ctx context.Context, ids []string) error {
-	l.lag.begin()
-	defer l.lag.finish(l.ctx)
 	for len(ids) > 0 {
-		group := ids[:min(len(ids), entriesPerRead)]
-		began := time.Now()
+		group := firstRead(ids)
 		entries, err := l.loadEntries(ctx, group)
-		l.lag.countRead(entries, time.Since(began))
 		for i, e := range entries {
 			if err := l.lag.apply(ctx, func() error { return l.applyEntry(group[i], e) }); err != nil {
 				return err
@@ -316,7 +355,9 @@ func (l *Log) loadEntries(ctx context.Context, ids []string) ([]entry, error) {
 	if len(missing) == 0 {
 		return all, nil
 	}
-	read, err := l.readEntries(ctx, missing)
+	var read []entry
+	var err error
+	l.lag.read(ctx, estimateBytes(missing), func() { read, err = l.readEntries(ctx, missing) })
 	for i, e := range read {
 		all[indexes[i]] = e
 	}

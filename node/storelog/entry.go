@@ -12,6 +12,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+// Bounds on one request for entries.
+const (
+	entriesPerRead = 16
+	// maxReadBytes take less than half of the default call timeout at the minimum rate of batching.FlowControl. A read
+	// that misses its timeout is repeated, so a larger one could keep a server behind a slow link from ever catching up.
+	maxReadBytes = 1 << 20
+)
+
 // errMissingRecord means that a record of the log is missing: it was compacted, or the store has lost it.
 var errMissingRecord = errors.New("a record of the log is missing")
 
@@ -25,6 +33,34 @@ type entry struct {
 	clockMS int64
 	data    []byte // the payload for the state machine
 	version string // of the record
+}
+
+// An entry's id ends with a digit for its size, so that a server knows the size of a read beforehand.
+const (
+	sizeDigits    = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // the alphabet of newID
+	sizeUnitBytes = maxPlaintextBytes / len(sizeDigits)
+)
+
+func newEntryID(dataBytes int) string {
+	units := min(dataBytes/sizeUnitBytes, len(sizeDigits)-1)
+	return newID()[:idBytes-1] + sizeDigits[units:units+1]
+}
+
+// estimateBytes returns the size of the entries with these ids, each rounded down to a multiple of 8 KiB.
+func estimateBytes(ids []string) (total int) {
+	for _, id := range ids {
+		total += max(0, strings.IndexByte(sizeDigits, id[idBytes-1])) * sizeUnitBytes
+	}
+	return total
+}
+
+// firstRead returns as many of the first ids as one request may read, which is at least one. ids must not be empty.
+func firstRead(ids []string) []string {
+	group := ids[:min(len(ids), entriesPerRead)]
+	for estimateBytes(group) > maxReadBytes {
+		group = group[:len(group)-1]
+	}
+	return group
 }
 
 func entryRecordName(id string) string { return "entry/" + id }

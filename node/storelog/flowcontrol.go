@@ -2,6 +2,7 @@ package storelog
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/node/batching"
@@ -16,9 +17,9 @@ const (
 	lagAfter = 20 * time.Millisecond
 	// lagRetry is the work between two attempts to create or renew the record.
 	lagRetry = 100 * time.Millisecond
-	// minLagReadBytes is the size from which a read of entries counts as work. A smaller one mostly waits for its round
+	// minLagReadBytes is the size from which a read counts as work. A smaller one mostly waits for its round
 	// trip, and a distant store would get two more writes for most catch-ups.
-	minLagReadBytes = 512 << 10
+	minLagReadBytes = 128 << 10
 	// lagPoll is how often a writer reads the record while it waits.
 	lagPoll = 10 * time.Millisecond
 	// maxLagRest limits how long the record outlasts a catch-up. It is half of the longest hold at the default timeout.
@@ -47,27 +48,54 @@ func (r *lagReporter) begin() {
 	r.worked, r.reportAfter, r.release = 0, lagAfter, nil
 }
 
-// countRead counts a read of entries that took the given time.
-func (r *lagReporter) countRead(entries []entry, took time.Duration) {
-	bytes := 0
-	for _, e := range entries {
-		bytes += len(e.data)
+// read calls fetch, which reads about the given amount from the store. Unless that is small, it counts as work.
+func (r *lagReporter) read(ctx context.Context, bytes int, fetch func()) {
+	if bytes < minLagReadBytes {
+		fetch()
+		return
 	}
-	if bytes >= minLagReadBytes {
-		r.worked += took
+	r.work(ctx, fetch)
+}
+
+// work calls step, and creates or renews the record meanwhile. Behind a slow link, the writers would add many times as
+// much as step reads before it returns.
+func (r *lagReporter) work(ctx context.Context, step func()) {
+	done := make(chan struct{})
+	var reporting sync.WaitGroup
+	reporting.Go(func() { r.reportUntil(ctx, done) })
+	step()
+	close(done)
+	reporting.Wait()
+}
+
+func (r *lagReporter) reportUntil(ctx context.Context, done <-chan struct{}) {
+	for {
+		began := time.Now()
+		select {
+		case <-done:
+			r.worked += time.Since(began)
+			return
+		case <-time.After(r.reportAfter - r.worked):
+			r.worked += time.Since(began)
+			r.reportIfDue(ctx)
+		}
 	}
 }
 
 // apply calls applyEntry, and first creates or renews the record if the earlier entries have taken too long.
 func (r *lagReporter) apply(ctx context.Context, applyEntry func() error) error {
-	if r.worked >= r.reportAfter {
-		r.claim.createOrRenew(ctx)
-		r.reportAfter = r.worked + lagRetry
-	}
+	r.reportIfDue(ctx)
 	began := time.Now()
 	err := applyEntry()
 	r.worked += time.Since(began)
 	return err
+}
+
+func (r *lagReporter) reportIfDue(ctx context.Context) {
+	if r.worked >= r.reportAfter {
+		r.claim.createOrRenew(ctx)
+		r.reportAfter = r.worked + lagRetry
+	}
 }
 
 // finish deletes the record after as long a time as the catch-up took. Writers learn of a lag only some round trips
@@ -99,15 +127,20 @@ func (l *Log) awaitCapacity(hold context.Context) {
 	for l.store.IsThrottled() && hold.Err() == nil {
 		sleep(hold, lagPoll)
 	}
-	if hold.Err() == nil { // otherwise a record that has just been created would be deleted
-		l.awaitNoLag(hold)
-	}
+	l.awaitNoLag(hold)
 	l.metrics.flowControlSeconds.Add(time.Since(began).Seconds())
 }
 
-// awaitNoLag deletes a record that outlasts the hold without being renewed.
+// awaitNoLag deletes a record that outlasts the hold without being renewed. It first waits until half of its previous
+// duration has passed again. At full speed, a group would add seconds of lag before a slow server could report them.
 func (l *Log) awaitNoLag(hold context.Context) {
-	deadline, _ := hold.Deadline()
-	lag := claim{store: l.store, name: lagName}
-	lag.awaitAbsence(l.ctx, time.Until(deadline), lagPoll)
+	began := l.config.Monotonic()
+	sleep(hold, time.Duration(l.nextLagRead.Load())-began)
+	if hold.Err() == nil { // otherwise a record that has just been created would be deleted
+		deadline, _ := hold.Deadline()
+		lag := claim{store: l.store, name: lagName}
+		lag.awaitAbsence(l.ctx, time.Until(deadline), lagPoll)
+	}
+	ended := l.config.Monotonic()
+	l.nextLagRead.Store(int64(ended + (ended-began)/2))
 }

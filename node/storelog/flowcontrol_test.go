@@ -13,6 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // writeExpensively submits logins that declare 10 ms of work each, for d of simulated time.
@@ -57,15 +58,41 @@ func TestFlowControl_ExpensiveWritesWaitForLaggingServer(t *testing.T) {
 	})
 }
 
-// narrowStore reads 5 MB a second.
+// narrowStore reads 2.9 MB a second, and has the default call timeout.
 type narrowStore struct{ storelog.Store }
 
 func (s narrowStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+	const callTimeout = time.Second
 	records, now, err := s.Store.Get(ctx, names...)
+	var transfer time.Duration
 	for _, r := range records {
-		time.Sleep(time.Duration(len(r.Value)) * 200 * time.Nanosecond)
+		transfer += time.Duration(len(r.Value)) * 350 * time.Nanosecond
+	}
+	time.Sleep(min(transfer, callTimeout))
+	if transfer > callTimeout {
+		return nil, time.Time{}, session.Errorf(session.CodeUnavailable, "the store did not respond")
 	}
 	return records, now, err
+}
+
+// largeWrite returns a command of 185 kB, which the state machine rejects.
+func largeWrite() *fsmpb.Command {
+	large := login("eve", "web")
+	large.GetCreateSession().UserAgent = strings.Repeat("x", 185_000)
+	return large
+}
+
+// flood submits up to 18 MB a second until the test ends.
+func (s *serverRecord) flood(t *testing.T) {
+	var writer sync.WaitGroup
+	t.Cleanup(writer.Wait)
+	writer.Go(func() {
+		for large := largeWrite(); t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
+			if _, _, err := s.Submit(t.Context(), large); err != nil && t.Context().Err() == nil {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 func TestFlowControl_LargeWritesWaitForServerThatReadsSlowly(t *testing.T) {
@@ -74,24 +101,83 @@ func TestFlowControl_LargeWritesWaitForServerThatReadsSlowly(t *testing.T) {
 		store := memory.New(time.Now)
 		writer := start(t, store, nil)
 		writer.submit(t, policy("web"))
-		slow := newServer(t, narrowStore{store}, func(c *storelog.Config) { c.RequestTimeout = time.Hour })
+		slow := newServer(t, narrowStore{store}, func(c *storelog.Config) { c.RequestTimeout = time.Minute })
 		slow.confirm(t)
-		end := time.Now().Add(5 * time.Second)
-		var flood sync.WaitGroup
-		defer flood.Wait()
-		flood.Go(func() {
-			large := login("eve", "web")
-			large.GetCreateSession().UserAgent = strings.Repeat("x", 150_000)
-			for ; time.Now().Before(end); time.Sleep(5 * time.Millisecond) { // up to 30 MB a second
-				_, _, _ = writer.Submit(t.Context(), large)
+		slow.submit(t, policy("api")) // registers the server
+		writer.flood(t)
+		for _, limit := range []time.Duration{1500 * time.Millisecond, 500 * time.Millisecond} { // the first burst is free
+			for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+				began := time.Now()
+				slow.confirm(t)
+				if took := time.Since(began); took > limit {
+					t.Fatalf("a read at the slow server took %v of simulated time, want at most %v", took, limit)
+				}
 			}
-		})
-		for ; time.Now().Before(end); time.Sleep(time.Millisecond) {
-			began := time.Now()
-			slow.confirm(t)
-			if took := time.Since(began); took > 2*time.Second {
-				t.Fatalf("a read at the slow server took %v of simulated time", took)
+		}
+	})
+}
+
+func TestCatchUp_ReadsOfLargeEntriesFitCallTimeout(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		writer := start(t, store, nil)
+		for range 20 {
+			if _, _, err := writer.Submit(t.Context(), largeWrite()); err != nil {
+				t.Fatal(err)
 			}
+		}
+		slow := newServer(t, narrowStore{store}, nil)
+		if got, want := slow.confirm(t), writer.AppliedIndex(); got != want {
+			t.Errorf("got the index %d, want %d", got, want)
+		}
+	})
+}
+
+// slowSnapshots delays each read of a snapshot's parts.
+type slowSnapshots struct {
+	storelog.Store
+	delay time.Duration
+}
+
+func (s slowSnapshots) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+	if strings.HasPrefix(names[0], "part/") {
+		select {
+		case <-time.After(s.delay):
+		case <-ctx.Done():
+		}
+	}
+	return s.Store.Get(ctx, names...)
+}
+
+// startBesideFlood starts a server whose reads of a snapshot take the given time, while another writes without a pause.
+func startBesideFlood(t *testing.T, delay time.Duration) *serverRecord {
+	t.Helper()
+	store := memory.New(time.Now)
+	writer := start(t, store, func(c *storelog.Config) { c.SnapshotBytes = 4 << 20 })
+	writer.flood(t)
+	time.Sleep(time.Second)
+	return launch(t, slowSnapshots{store, delay}, func(c *storelog.Config) { c.RequestTimeout = time.Minute })
+}
+
+func TestFlowControl_LargeWritesWaitForServerThatCompactionHasOvertaken(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		startBesideFlood(t, time.Second).confirm(t)
+		if took := time.Since(began); took > 6*time.Second {
+			t.Errorf("the start took %v of simulated time, want two attempts", took)
+		}
+	})
+}
+
+func TestCatchUp_CompactionIsNoLossOfLog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slow := startBesideFlood(t, 5*time.Second)
+		time.Sleep(45 * time.Second)
+		if err := slow.Ready(); err == nil || !strings.Contains(err.Error(), "compact the log before") {
+			t.Errorf("got %v, want the compaction as the reason", err)
 		}
 	})
 }
@@ -159,7 +245,7 @@ func TestFlowControl_LagHoldsOnlyExpensiveGroup(t *testing.T) {
 		}
 		var written int
 		var expensive sync.WaitGroup
-		expensive.Go(func() { written = writer.writeExpensively(t, 2*time.Second) })
+		expensive.Go(func() { written = writer.writeExpensively(t, 3*time.Second) })
 		time.Sleep(100 * time.Millisecond)
 
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)

@@ -107,8 +107,9 @@ type Log struct {
 	machine     *fsm.Machine
 	clock       *storeClock
 	outbox      *batching.CommandOutbox
-	pacer       *entryPacer           // used by deliverBatch, which runs for one batch at a time
-	flowControl *batching.FlowControl // likewise
+	pacer       *entryPacer // used by deliverBatch, which runs for one batch at a time
+	flowControl *batching.FlowControl
+	nextLagRead atomic.Int64 // monotonic time; see awaitNoLag
 	rounds      *batching.QueryCoalescer[uint64]
 
 	writing  sync.Mutex   // held while changing the head; lock before applying
@@ -118,6 +119,7 @@ type Log struct {
 	applying   sync.Mutex      // held while applying entries
 	position   appliedPosition // guarded by applying
 	lag        *lagReporter    // likewise
+	overtaken  bool            // likewise; since the last catch-up, a compaction has deleted records that it needed
 	applied    watermark.Index
 	known      atomic.Pointer[logHead] // the newest fully applied head; nil = none yet
 	history    atomic.Pointer[string]  // logHead.History of the applied entries; nil = none yet

@@ -131,10 +131,12 @@ func (l *Log) readWholeLog(ctx context.Context, h *logHead) error {
 		return err
 	}
 	ids, err := l.entryIDsFrom(ctx, h, h.Snapshot.Number+1)
-	for group := range slices.Chunk(ids, entriesPerRead) {
+	for len(ids) > 0 {
+		group := firstRead(ids)
 		if _, err := l.readEntries(ctx, group); err != nil {
 			return err
 		}
+		ids = ids[len(group):]
 	}
 	return err
 }
