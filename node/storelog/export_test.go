@@ -18,3 +18,19 @@ func (l *Log) ClaimSnapshot(ctx context.Context) error {
 	})
 	return err
 }
+
+// HeadPriority exposes headPriority.
+type HeadPriority = headPriority
+
+// NewHeadPriority exposes newHeadPriority.
+func NewHeadPriority(store Store) *HeadPriority { return new(newHeadPriority(store)) }
+
+// Change calls swap until it wins, as a change of the head does.
+func (p *headPriority) Change(ctx context.Context, swap func() (won bool), reread func()) {
+	p.begin(ctx)
+	defer p.end(ctx)
+	for ctx.Err() == nil && !swap() {
+		p.lost(ctx)
+		reread()
+	}
+}

@@ -13,7 +13,6 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // writeExpensively submits logins that declare 10 ms of work each, for d of simulated time.
@@ -58,8 +57,11 @@ func TestFlowControl_ExpensiveWritesWaitForLaggingServer(t *testing.T) {
 	})
 }
 
-// narrowStore reads 2.9 MB a second, and has the default call timeout.
-type narrowStore struct{ storelog.Store }
+// narrowStore reads 2.9 MB a second. It fails the test if a read exceeds the default call timeout.
+type narrowStore struct {
+	storelog.Store
+	t *testing.T
+}
 
 func (s narrowStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
 	const callTimeout = time.Second
@@ -68,10 +70,10 @@ func (s narrowStore) Get(ctx context.Context, names ...string) ([]storelog.Recor
 	for _, r := range records {
 		transfer += time.Duration(len(r.Value)) * 350 * time.Nanosecond
 	}
-	time.Sleep(min(transfer, callTimeout))
 	if transfer > callTimeout {
-		return nil, time.Time{}, session.Errorf(session.CodeUnavailable, "the store did not respond")
+		s.t.Errorf("a read of %d records takes %v", len(names), transfer)
 	}
+	time.Sleep(transfer)
 	return records, now, err
 }
 
@@ -101,7 +103,7 @@ func TestFlowControl_LargeWritesWaitForServerThatReadsSlowly(t *testing.T) {
 		store := memory.New(time.Now)
 		writer := start(t, store, nil)
 		writer.submit(t, policy("web"))
-		slow := newServer(t, narrowStore{store}, func(c *storelog.Config) { c.RequestTimeout = time.Minute })
+		slow := newServer(t, narrowStore{store, t}, func(c *storelog.Config) { c.RequestTimeout = time.Minute })
 		slow.confirm(t)
 		slow.submit(t, policy("api")) // registers the server
 		writer.flood(t)
@@ -127,7 +129,7 @@ func TestCatchUp_ReadsOfLargeEntriesFitCallTimeout(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		slow := newServer(t, narrowStore{store}, nil)
+		slow := newServer(t, narrowStore{store, t}, nil)
 		if got, want := slow.confirm(t), writer.AppliedIndex(); got != want {
 			t.Errorf("got the index %d, want %d", got, want)
 		}

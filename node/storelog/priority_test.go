@@ -2,8 +2,10 @@ package storelog_test
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -29,6 +31,12 @@ func (s distantStore) Put(
 	time.Sleep(s.roundTrip / 2)
 	defer time.Sleep(s.roundTrip / 2)
 	return s.Store.Put(ctx, name, value, expected, o...)
+}
+
+func (s distantStore) Delete(ctx context.Context, name, expected string, o ...storelog.WriteOption) error {
+	time.Sleep(s.roundTrip / 2)
+	defer time.Sleep(s.roundTrip / 2)
+	return s.Store.Delete(ctx, name, expected, o...)
 }
 
 // stallingStore stalls after its first claim, until another server has deleted that claim.
@@ -96,6 +104,53 @@ func writeBesideBusyServer(t *testing.T, store, slow storelog.Store) {
 	if err := far.Compact(limited); err != nil {
 		t.Errorf("compaction by the distant server: %v", err)
 	}
+}
+
+// changeWithoutPause swaps a record until ctx is done, and returns the longest time for one change.
+func changeWithoutPause(ctx context.Context, store distantStore) (longest time.Duration) {
+	priority := storelog.NewHeadPriority(store)
+	var version string
+	swap := func() bool {
+		next, err := store.Put(ctx, "head", []byte{1}, version)
+		if err == nil {
+			version = next
+		}
+		return err == nil
+	}
+	reread := func() {
+		if records, _, err := store.Get(ctx, "head"); err == nil {
+			version = records[0].Version
+		}
+	}
+	for ctx.Err() == nil {
+		time.Sleep(store.roundTrip) // for the entry
+		began := time.Now()
+		priority.Change(ctx, swap, reread)
+		longest = max(longest, time.Since(began))
+	}
+	return longest
+}
+
+func TestPriority_ManyBusyServersDoNotStarveDistantOnes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		store := memory.New(time.Now)
+		longest := make([]time.Duration, 16)
+		var servers sync.WaitGroup
+		for i := range longest {
+			roundTrip := time.Millisecond + time.Duration(i)*37*time.Microsecond
+			if i >= 12 {
+				roundTrip += 4 * time.Millisecond
+			}
+			servers.Go(func() { longest[i] = changeWithoutPause(ctx, distantStore{store, roundTrip}) })
+		}
+		servers.Wait()
+		if got := slices.Max(longest); got > 600*time.Millisecond {
+			t.Errorf("a change took %v of simulated time", got)
+		}
+	})
 }
 
 func TestPriority_ClaimOfFailedServerIsDeleted(t *testing.T) {
