@@ -117,6 +117,7 @@ func (t *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, f
 		network := *t
 		if i == slowNode {
 			network.rtt = cmp.Or(t.distantRTT, t.rtt)
+			network.linkMbps = cmp.Or(t.distantMbps, t.linkMbps)
 		}
 		if peers[i], err = network.relayed(ctx, all[n+i]); err != nil {
 			return nil, nil, err

@@ -93,6 +93,7 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 			limited.linkMbps = c.linkMbps
 			limited.rtt = cmp.Or(c.rtt, limited.rtt)
 			limited.distantRTT = c.distantRTT
+			limited.distantMbps = c.distantMbps
 			if c.behindProxy {
 				limited.settings = append(limited.settings, "--api-trusted-proxies=127.0.0.1/32")
 			}

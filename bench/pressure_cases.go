@@ -31,6 +31,7 @@ type pressureCase struct {
 	prepare     func(context.Context, *target) (callerFactory, error)
 
 	rtt, distantRTT time.Duration // see testbed
+	distantMbps     int           // likewise
 }
 
 // callerFactory returns the nth caller of a case, not yet connected.
@@ -59,6 +60,7 @@ func pressureCases() []pressureCase {
 		{name: "large-values", connections: 12, prepare: largeValues},
 		{name: "slow-link-values", connections: 12, noControl: true, linkMbps: 100, prepare: largeValues},
 		{name: "slow-link-results", connections: 12, noControl: true, linkMbps: 100, prepare: largeResults},
+		{name: "slow-link-follower", connections: 8, noControl: true, distantMbps: 30, prepare: mediumWrites},
 		{name: "fragmentation", connections: 3, noControl: true, prepare: fragmentation},
 		{name: "session-fragmentation", connections: 1, noControl: true, prepare: sessionFragmentation},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
@@ -465,6 +467,14 @@ func slowFollower(ctx context.Context, p *target) (callerFactory, error) {
 // tinyWrites makes as many log entries as the leader can commit.
 func tinyWrites(ctx context.Context, p *target) (callerFactory, error) {
 	writes := pipelines(p, encodeCommand("INCR", "counter"))
+	return func(int) *caller { return writes(leaderNode) }, p.makeLeader(ctx, leaderNode)
+}
+
+// mediumWrites sends values to the leader of which two fit into an entry.
+func mediumWrites(ctx context.Context, p *target) (callerFactory, error) {
+	value := make([]byte, 120_000)
+	_, _ = rand.Read(value) // never fails
+	writes := pipelines(p, encodeCommand("SET", "blob", string(value)))
 	return func(int) *caller { return writes(leaderNode) }, p.makeLeader(ctx, leaderNode)
 }
 

@@ -235,6 +235,7 @@ type testbed struct {
 	rtt         time.Duration      // added between the servers of Hydrastore and of Redis
 	distantRTT  time.Duration      // replaces rtt for the connections to Hydrastore's slowNode, unless it is 0
 	linkMbps    int                // between them, to and from each server, in megabits per second; 0 = unlimited
+	distantMbps int                // replaces linkMbps as distantRTT replaces rtt
 	tls         *tls.Config        // for their clients; nil = plaintext
 	cert        testutil.CertFiles // of the servers, if tls is set
 }
