@@ -126,7 +126,7 @@ func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 		}
 	}
 	l.lag.begin()
-	defer l.lag.finish(l.ctx)
+	defer func() { l.lag.finish(l.ctx, err) }()
 	for misses := 0; ; latest = true {
 		err := l.applyUpToHead(ctx, h)
 		if latest && errors.Is(err, errDiverged) {

@@ -24,6 +24,11 @@ const (
 	lagPoll = 10 * time.Millisecond
 	// maxLagRest limits how long the record outlasts a catch-up. It is half of the longest hold at the default timeout.
 	maxLagRest = 500 * time.Millisecond
+	// After maxFailedWork in catch-ups that have failed in a row, a server reports no lag for giveUpFactor times as long,
+	// but at most maxGiveUp. Its link is broken or slower than the minimum rate, so the writers would wait in vain.
+	maxFailedWork = 3 * time.Second
+	giveUpFactor  = 20
+	maxGiveUp     = 5 * time.Minute
 )
 
 // lagReporter keeps the lag record during and after a long catch-up, which lasts from begin to finish. It is not safe
@@ -34,6 +39,9 @@ type lagReporter struct {
 	reportAfter time.Duration // of worked
 	restUntil   time.Time
 	release     *time.Timer // deletes the record at restUntil, with a copy of claim; may be nil
+
+	failedWork  time.Duration // since the last successful catch-up or silence
+	silentUntil time.Time
 }
 
 func newLagReporter(store Store) *lagReporter {
@@ -92,15 +100,39 @@ func (r *lagReporter) apply(ctx context.Context, applyEntry func() error) error 
 }
 
 func (r *lagReporter) reportIfDue(ctx context.Context) {
-	if r.worked >= r.reportAfter {
+	if r.worked < r.reportAfter {
+		return
+	}
+	r.reportAfter = r.worked + lagRetry
+	if !r.isSilent() {
 		r.claim.createOrRenew(ctx)
-		r.reportAfter = r.worked + lagRetry
+	}
+}
+
+func (r *lagReporter) isSilent() bool { return time.Now().Before(r.silentUntil) }
+
+// countOutcome gives up for a while if the catch-ups keep failing.
+func (r *lagReporter) countOutcome(err error) {
+	switch {
+	case err == nil:
+		r.failedWork, r.silentUntil = 0, time.Time{}
+	case !r.isSilent():
+		r.failedWork += r.worked
+	}
+	if r.failedWork >= maxFailedWork {
+		r.silentUntil = time.Now().Add(min(giveUpFactor*r.failedWork, maxGiveUp))
+		r.failedWork = 0
 	}
 }
 
 // finish deletes the record after as long a time as the catch-up took. Writers learn of a lag only some round trips
-// after it has begun. Without that rest, a request would meet a long catch-up in each of its steps.
-func (r *lagReporter) finish(ctx context.Context) {
+// after it has begun. Without that rest, a request would meet a long catch-up in each of its steps. err is the
+// result of the catch-up.
+func (r *lagReporter) finish(ctx context.Context, err error) {
+	r.countOutcome(err)
+	if r.isSilent() {
+		r.claim.release(ctx)
+	}
 	if !r.claim.isHeld() {
 		return
 	}

@@ -2,6 +2,7 @@ package storelog_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // writeExpensively submits logins that declare 10 ms of work each, for d of simulated time.
@@ -132,6 +134,43 @@ func TestCatchUp_ReadsOfLargeEntriesFitCallTimeout(t *testing.T) {
 		slow := newServer(t, narrowStore{store, t}, nil)
 		if got, want := slow.confirm(t), writer.AppliedIndex(); got != want {
 			t.Errorf("got the index %d, want %d", got, want)
+		}
+	})
+}
+
+// brokenLink lets each read of entries time out.
+type brokenLink struct{ storelog.Store }
+
+func (s brokenLink) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+	if strings.HasPrefix(names[0], "entry/") {
+		time.Sleep(time.Second)
+		return nil, time.Time{}, session.Errorf(session.CodeUnavailable, "the store did not respond")
+	}
+	return s.Store.Get(ctx, names...)
+}
+
+func TestFlowControl_ServerWhoseReadsFailStopsReportingLag(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		if _, _, err := start(t, store, nil).Submit(t.Context(), largeWrite()); err != nil {
+			t.Fatal(err)
+		}
+		broken := newServer(t, brokenLink{store}, func(c *storelog.Config) { c.RequestTimeout = 70 * time.Second })
+		var reader sync.WaitGroup
+		reader.Go(func() { _, _, _ = broken.ConfirmRead(t.Context()) })
+		time.Sleep(500 * time.Millisecond)
+		var reported []int
+		for second := range 70 {
+			if records, _, err := store.Get(t.Context(), "lag"); err != nil || records[0].Version != "" {
+				reported = append(reported, second)
+			}
+			time.Sleep(time.Second)
+		}
+		reader.Wait()
+		time.Sleep(2 * time.Second) // for the last read
+		if len(reported) < 4 || len(reported) > 10 || slices.Max(reported) < 60 {
+			t.Errorf("got a record in the seconds %v, want it in the first few, and again after a minute", reported)
 		}
 	})
 }
