@@ -272,7 +272,7 @@ func (l *Log) applyEntriesUpToHead(ctx context.Context, h *logHead) error {
 func (l *Log) entryIDsFromPosition(ctx context.Context, h *logHead) (ids []string, err error) {
 	var backlogBytes int
 	if h.Number-l.position.number >= recentIDs { // then it reads entries
-		backlogBytes = estimateBytes(splitIDs(h.Recent))
+		backlogBytes = l.bytesToRead(splitIDs(h.Recent))
 	}
 	l.lag.read(ctx, backlogBytes, func() { ids, err = l.entryIDsFrom(ctx, h, max(1, l.position.number)) })
 	return ids, err
@@ -323,9 +323,12 @@ func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string, r
 }
 
 func (l *Log) applyEntries(ctx context.Context, ids []string) error {
+	backlogBytes := l.bytesToRead(ids)
 	for len(ids) > 0 {
 		group := firstRead(ids)
-		entries, err := l.loadEntries(ctx, group)
+		var entries []entry
+		var err error
+		l.lag.read(ctx, backlogBytes, func() { entries, err = l.loadEntries(ctx, group) })
 		for i, e := range entries {
 			if err := l.lag.apply(ctx, func() error { return l.applyEntry(group[i], e) }); err != nil {
 				return err
@@ -337,6 +340,16 @@ func (l *Log) applyEntries(ctx context.Context, ids []string) error {
 		ids = ids[len(group):]
 	}
 	return nil
+}
+
+// bytesToRead estimates what loadEntries must read for these ids.
+func (l *Log) bytesToRead(ids []string) (total int) {
+	for _, id := range ids {
+		if _, own := l.waiting.Load(id); !own {
+			total += estimateBytes(id)
+		}
+	}
+	return total
 }
 
 // loadEntries returns the entries with these ids. This server's pending writes are taken from memory. With an
@@ -355,9 +368,7 @@ func (l *Log) loadEntries(ctx context.Context, ids []string) ([]entry, error) {
 	if len(missing) == 0 {
 		return all, nil
 	}
-	var read []entry
-	var err error
-	l.lag.read(ctx, estimateBytes(missing), func() { read, err = l.readEntries(ctx, missing) })
+	read, err := l.readEntries(ctx, missing)
 	for i, e := range read {
 		all[indexes[i]] = e
 	}

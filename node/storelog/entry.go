@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,30 +36,34 @@ type entry struct {
 	version string // of the record
 }
 
-// An entry's id ends with a digit for its size, so that a server knows the size of a read beforehand.
+// An entry's id ends with a digit for its size, so that a server knows the size of a read beforehand. The scale is
+// logarithmic, from minSizeBytes to more than the largest entry.
 const (
-	sizeDigits    = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // the alphabet of newID
-	sizeUnitBytes = maxPlaintextBytes / len(sizeDigits)
+	sizeDigits        = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // the alphabet of newID
+	minSizeBytes      = 256
+	digitsPerDoubling = 3
 )
 
 func newEntryID(dataBytes int) string {
-	units := min(dataBytes/sizeUnitBytes, len(sizeDigits)-1)
-	return newID()[:idBytes-1] + sizeDigits[units:units+1]
+	doublings := math.Log2(max(1, float64(dataBytes)/minSizeBytes))
+	digit := min(int(math.Round(doublings*digitsPerDoubling)), len(sizeDigits)-1)
+	return newID()[:idBytes-1] + sizeDigits[digit:digit+1]
 }
 
-// estimateBytes returns the size of the entries with these ids, each rounded down to a multiple of 8 KiB.
-func estimateBytes(ids []string) (total int) {
-	for _, id := range ids {
-		total += max(0, strings.IndexByte(sizeDigits, id[idBytes-1])) * sizeUnitBytes
-	}
-	return total
+// estimateBytes returns the size of the entry with this id within an eighth, but at least minSizeBytes.
+func estimateBytes(id string) int {
+	digit := max(0, strings.IndexByte(sizeDigits, id[idBytes-1]))
+	return int(minSizeBytes * math.Exp2(float64(digit)/digitsPerDoubling))
 }
 
 // firstRead returns as many of the first ids as one request may read, which is at least one. ids must not be empty.
 func firstRead(ids []string) []string {
-	group := ids[:min(len(ids), entriesPerRead)]
-	for estimateBytes(group) > maxReadBytes {
-		group = group[:len(group)-1]
+	group, total := ids[:min(len(ids), entriesPerRead)], 0
+	for i, id := range group {
+		total += estimateBytes(id)
+		if total > maxReadBytes {
+			return group[:i]
+		}
 	}
 	return group
 }

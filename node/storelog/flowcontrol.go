@@ -17,8 +17,8 @@ const (
 	lagAfter = 20 * time.Millisecond
 	// lagRetry is the work between two attempts to create or renew the record.
 	lagRetry = 100 * time.Millisecond
-	// minLagReadBytes is the size from which a read counts as work. A smaller one mostly waits for its round
-	// trip, and a distant store would get two more writes for most catch-ups.
+	// minLagReadBytes is the size of a backlog from which its reads count as work. A smaller one mostly waits for round
+	// trips, and a distant store would get two more writes for most catch-ups.
 	minLagReadBytes = 128 << 10
 	// lagPoll is how often a writer reads the record while it waits.
 	lagPoll = 10 * time.Millisecond
@@ -35,7 +35,7 @@ const (
 // for concurrent use.
 type lagReporter struct {
 	claim       claim
-	worked      time.Duration // in apply and in large reads since begin
+	worked      time.Duration // since begin
 	reportAfter time.Duration // of worked
 	restUntil   time.Time
 	release     *time.Timer // deletes the record at restUntil, with a copy of claim; may be nil
@@ -56,9 +56,9 @@ func (r *lagReporter) begin() {
 	r.worked, r.reportAfter, r.release = 0, lagAfter, nil
 }
 
-// read calls fetch, which reads about the given amount from the store. Unless that is small, it counts as work.
-func (r *lagReporter) read(ctx context.Context, bytes int, fetch func()) {
-	if bytes < minLagReadBytes {
+// read calls fetch, which reads a part of a backlog from the store. Unless the backlog is small, it counts as work.
+func (r *lagReporter) read(ctx context.Context, backlogBytes int, fetch func()) {
+	if backlogBytes < minLagReadBytes {
 		fetch()
 		return
 	}

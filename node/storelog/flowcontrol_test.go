@@ -3,6 +3,7 @@ package storelog_test
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -79,20 +80,24 @@ func (s narrowStore) Get(ctx context.Context, names ...string) ([]storelog.Recor
 	return records, now, err
 }
 
-// largeWrite returns a command of 185 kB, which the state machine rejects.
-func largeWrite() *fsmpb.Command {
-	large := login("eve", "web")
-	large.GetCreateSession().UserAgent = strings.Repeat("x", 185_000)
-	return large
+// largeWriteBytes nearly fill an entry.
+const largeWriteBytes = 185_000
+
+// writeOf returns a command of about the given size, which the state machine rejects.
+func writeOf(bytes int) *fsmpb.Command {
+	c := login("eve", "web")
+	c.GetCreateSession().UserAgent = strings.Repeat("x", bytes)
+	return c
 }
 
-// flood submits up to 18 MB a second until the test ends.
-func (s *serverRecord) flood(t *testing.T) {
+// flood submits commands of the given size until the test ends: at most 1,000 or 18 MB a second.
+func (s *serverRecord) flood(t *testing.T, bytes int) {
 	var writer sync.WaitGroup
 	t.Cleanup(writer.Wait)
+	pause := max(time.Millisecond, time.Duration(bytes)*54*time.Nanosecond)
 	writer.Go(func() {
-		for large := largeWrite(); t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
-			if _, _, err := s.Submit(t.Context(), large); err != nil && t.Context().Err() == nil {
+		for c := writeOf(bytes); t.Context().Err() == nil; time.Sleep(pause) {
+			if _, _, err := s.Submit(t.Context(), c); err != nil && t.Context().Err() == nil {
 				t.Error(err)
 			}
 		}
@@ -101,24 +106,33 @@ func (s *serverRecord) flood(t *testing.T) {
 
 func TestFlowControl_LargeWritesWaitForServerThatReadsSlowly(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		store := memory.New(time.Now)
-		writer := start(t, store, nil)
-		writer.submit(t, policy("web"))
-		slow := newServer(t, narrowStore{store, t}, func(c *storelog.Config) { c.RequestTimeout = time.Minute })
-		slow.confirm(t)
-		slow.submit(t, policy("api")) // registers the server
-		writer.flood(t)
-		for _, limit := range []time.Duration{1500 * time.Millisecond, 500 * time.Millisecond} { // the first burst is free
-			for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-				began := time.Now()
+	for _, bytes := range []int{7000, largeWriteBytes} {
+		t.Run(strconv.Itoa(bytes), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				store := memory.New(time.Now)
+				writer := start(t, store, nil)
+				slow := newServer(t, narrowStore{store, t}, func(c *storelog.Config) { c.RequestTimeout = time.Minute })
 				slow.confirm(t)
-				if took := time.Since(began); took > limit {
-					t.Fatalf("a read at the slow server took %v of simulated time, want at most %v", took, limit)
-				}
-			}
+				slow.submit(t, policy("web")) // registers the server
+				writer.flood(t, bytes)
+				slow.readWithin(t, 1500*time.Millisecond) // the writer begins at full speed
+				slow.readWithin(t, 500*time.Millisecond)
+			})
+		})
+	}
+}
+
+// readWithin fails the test if one of the reads in the next 5 s exceeds a limit. The time must be simulated.
+func (s *serverRecord) readWithin(t *testing.T, limit time.Duration) {
+	t.Helper()
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		began := time.Now()
+		s.confirm(t)
+		if took := time.Since(began); took > limit {
+			t.Fatalf("a read took %v, want at most %v", took, limit)
 		}
-	})
+	}
 }
 
 func TestCatchUp_ReadsOfLargeEntriesFitCallTimeout(t *testing.T) {
@@ -127,7 +141,7 @@ func TestCatchUp_ReadsOfLargeEntriesFitCallTimeout(t *testing.T) {
 		store := memory.New(time.Now)
 		writer := start(t, store, nil)
 		for range 20 {
-			if _, _, err := writer.Submit(t.Context(), largeWrite()); err != nil {
+			if _, _, err := writer.Submit(t.Context(), writeOf(largeWriteBytes)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -153,7 +167,7 @@ func TestFlowControl_ServerWhoseReadsFailStopsReportingLag(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(time.Now)
-		if _, _, err := start(t, store, nil).Submit(t.Context(), largeWrite()); err != nil {
+		if _, _, err := start(t, store, nil).Submit(t.Context(), writeOf(largeWriteBytes)); err != nil {
 			t.Fatal(err)
 		}
 		broken := newServer(t, brokenLink{store}, func(c *storelog.Config) { c.RequestTimeout = 70 * time.Second })
@@ -196,7 +210,7 @@ func startBesideFlood(t *testing.T, delay time.Duration) *serverRecord {
 	t.Helper()
 	store := memory.New(time.Now)
 	writer := start(t, store, func(c *storelog.Config) { c.SnapshotBytes = 4 << 20 })
-	writer.flood(t)
+	writer.flood(t, largeWriteBytes)
 	time.Sleep(time.Second)
 	return launch(t, slowSnapshots{store, delay}, func(c *storelog.Config) { c.RequestTimeout = time.Minute })
 }
