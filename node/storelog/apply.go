@@ -157,7 +157,7 @@ func (l *Log) readHeadAfterMiss(ctx context.Context, broken *logHead, misses int
 	}
 	isCompacted := h.Snapshot.ID != broken.Snapshot.ID
 	if isCompacted {
-		l.overtaken = true
+		l.lag.observeOvertaken()
 	}
 	switch {
 	case misses <= maxMissingRetries:
@@ -181,7 +181,6 @@ func errOvertaken() error {
 func (l *Log) recordAppliedHead(h *logHead) {
 	known := l.known.Load()
 	l.known.Store(h)
-	l.overtaken = false
 	if known != nil && known.KeyChange != 0 && h.KeyChange == 0 && h.Key == l.self.Key {
 		l.logger.Info("re-encryption finished", "key", l.config.Keys.ID())
 	}
@@ -220,12 +219,7 @@ func (l *Log) applyUpToHead(ctx context.Context, h *logHead) error {
 		}
 	}
 	var err error
-	load := func() { err = l.loadNewestCompleteSnapshot(ctx, h) }
-	if l.overtaken { // not at the first attempt, or each restart would slow the writers down
-		l.lag.work(ctx, load)
-	} else {
-		load()
-	}
+	l.lag.loadSnapshot(ctx, func() { err = l.loadNewestCompleteSnapshot(ctx, h) })
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,8 @@ const (
 	maxFailedWork = 3 * time.Second
 	giveUpFactor  = 20
 	maxGiveUp     = 5 * time.Minute
+	// startGrace is how long the first catch-up reports no lag. The server is not ready yet, and most restarts need less.
+	startGrace = 15 * time.Second
 )
 
 // lagReporter keeps the lag record during and after a long catch-up, which lasts from begin to finish. It is not safe
@@ -42,10 +44,11 @@ type lagReporter struct {
 
 	failedWork  time.Duration // since the last successful catch-up or silence
 	silentUntil time.Time
+	overtaken   bool // since the last successful catch-up, a compaction has deleted records that this server needed
 }
 
 func newLagReporter(store Store) *lagReporter {
-	return &lagReporter{claim: claim{store: store, name: lagName}}
+	return &lagReporter{claim: claim{store: store, name: lagName}, silentUntil: time.Now().Add(startGrace)}
 }
 
 // begin takes over a record that still exists, so that writers find no gap between two long catch-ups.
@@ -63,6 +66,22 @@ func (r *lagReporter) read(ctx context.Context, backlogBytes int, fetch func()) 
 		return
 	}
 	r.work(ctx, fetch)
+}
+
+// observeOvertaken records that a compaction has defeated an attempt. The next one needs the writers to wait.
+func (r *lagReporter) observeOvertaken() {
+	if !r.overtaken {
+		r.overtaken, r.silentUntil = true, time.Time{}
+	}
+}
+
+// loadSnapshot calls load. That can take minutes, so it counts as work only after observeOvertaken.
+func (r *lagReporter) loadSnapshot(ctx context.Context, load func()) {
+	if !r.overtaken {
+		load()
+		return
+	}
+	r.work(ctx, load)
 }
 
 // work calls step, and creates or renews the record meanwhile. Behind a slow link, the writers would add many times as
@@ -115,7 +134,7 @@ func (r *lagReporter) isSilent() bool { return time.Now().Before(r.silentUntil) 
 func (r *lagReporter) countOutcome(err error) {
 	switch {
 	case err == nil:
-		r.failedWork, r.silentUntil = 0, time.Time{}
+		r.failedWork, r.silentUntil, r.overtaken = 0, time.Time{}, false
 	case !r.isSilent():
 		r.failedWork += r.worked
 	}

@@ -135,7 +135,7 @@ func (s *serverRecord) readWithin(t *testing.T, limit time.Duration) {
 	}
 }
 
-func TestCatchUp_ReadsOfLargeEntriesFitCallTimeout(t *testing.T) {
+func TestCatchUp_FirstOneReadsInPartsAndReportsNoLag(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(time.Now)
@@ -148,6 +148,9 @@ func TestCatchUp_ReadsOfLargeEntriesFitCallTimeout(t *testing.T) {
 		slow := newServer(t, narrowStore{store, t}, nil)
 		if got, want := slow.confirm(t), writer.AppliedIndex(); got != want {
 			t.Errorf("got the index %d, want %d", got, want)
+		}
+		if records, _, err := store.Get(t.Context(), "lag"); err != nil || records[0].Version != "" {
+			t.Errorf("got %v and %v, want no record", records, err)
 		}
 	})
 }
@@ -167,10 +170,12 @@ func TestFlowControl_ServerWhoseReadsFailStopsReportingLag(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(time.Now)
-		if _, _, err := start(t, store, nil).Submit(t.Context(), writeOf(largeWriteBytes)); err != nil {
+		writer := start(t, store, nil)
+		broken := newServer(t, brokenLink{store}, func(c *storelog.Config) { c.RequestTimeout = 70 * time.Second })
+		broken.confirm(t)
+		if _, _, err := writer.Submit(t.Context(), writeOf(largeWriteBytes)); err != nil {
 			t.Fatal(err)
 		}
-		broken := newServer(t, brokenLink{store}, func(c *storelog.Config) { c.RequestTimeout = 70 * time.Second })
 		var reader sync.WaitGroup
 		reader.Go(func() { _, _, _ = broken.ConfirmRead(t.Context()) })
 		time.Sleep(500 * time.Millisecond)

@@ -119,7 +119,6 @@ type Log struct {
 	applying   sync.Mutex      // held while applying entries
 	position   appliedPosition // guarded by applying
 	lag        *lagReporter    // likewise
-	overtaken  bool            // likewise; since the last catch-up, a compaction has deleted records that it needed
 	applied    watermark.Index
 	known      atomic.Pointer[logHead] // the newest fully applied head; nil = none yet
 	history    atomic.Pointer[string]  // logHead.History of the applied entries; nil = none yet
