@@ -104,15 +104,29 @@ func (c luaCall) recordErrorLineOrAbort() {
 	if cause == nil {
 		return
 	}
+	c.errorLine = cmp.Or(c.callerLine(0), c.callerLine(1), c.callerLine(2))
 	thrown, ok := cause.(*lua.ApiError)
-	if ok {
-		c.errorLine = cmp.Or(c.callerLine(0), c.callerLine(1), c.callerLine(2))
-	} else {
+	switch {
+	case ok:
+	case c.isEnteringFunction():
+		thrown = &lua.ApiError{Object: lua.LString("stack overflow")}
+	default:
 		c.aborted = limitError("failed with an internal error: %v", cause)
 		thrown = &lua.ApiError{Object: lua.LNil}
 	}
 	thrown.StackTrace = "omitted" // if empty, PCall would build a stack trace, whose cost no script limit covers
 	panic(thrown)
+}
+
+// isEnteringFunction reports whether the innermost call is of a Lua function that has not run an instruction yet. If
+// its frame overflows the stack, gopher-lua 1.1.2 finds no line for the message and panics with a Go error instead.
+func (c luaCall) isEnteringFunction() bool {
+	frame, ok := c.GetStack(0)
+	if !ok {
+		return false
+	}
+	_, err := c.GetInfo("l", frame, lua.LNil)
+	return err == nil && frame.CurrentLine == 0 // -1 for a Go function
 }
 
 func (r *runState) newState() *lua.LState {

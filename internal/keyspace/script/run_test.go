@@ -119,6 +119,7 @@ func TestRun_ReportsScriptErrors(t *testing.T) {
 	for _, c := range []struct{ source, want string }{
 		{"local function f(n) return n > 0 and f(n - 1) end return f(300)", "stack overflow"},
 		{"local function f(n, ...) return n > 0 and f(n - 1, ...) end f(30, unpack({}, 1, 1000))", "overflow"},
+		{"local function f(...) return f(1, ...) end f(unpack({}, 1, 7000))", "-ERR stack overflow"},
 		{"local t = {} for i = 1, 1001 do t = {t} end return t", "[-ERR reached lua stack limit]"},
 		{"cjson.decode_max_depth(2000) cjson.decode(('['):rep(1001))", "too many nested"},
 		{`cmsgpack.unpack(('\145'):rep(1002))`, "too many nested"},
