@@ -68,7 +68,7 @@ func (x *theft) wantNoSecretsFound() {
 		x.rotateTo(keys)
 		x.plant()
 		x.run(0, "backup "+x.dir+"/backup")
-		x.nodes[0].kill9()
+		x.nodes[0].kill()
 		if found := x.search(x.copyOf(x.dir), ""); len(found) > 0 {
 			t.Errorf("after encryption %s: found %v", change, found)
 		}
@@ -183,7 +183,7 @@ func (x *theft) control() {
 		x.forceSnapshot()
 		want(s.dir+"/snapshots", "state.bin", storedKinds)
 	}
-	s.kill9()
+	s.kill()
 }
 
 func (x *theft) forceSnapshot() {
@@ -211,7 +211,7 @@ func (x *theft) rotateTo(file string) {
 		}
 		return errors.New("not logged")
 	})
-	x.nodes[0].kill9()
+	x.nodes[0].kill()
 	text, err := os.ReadFile(file)
 	x.check(err)
 	x.check(os.WriteFile(file, bytes.Split(text, []byte("\n"))[1], 0o600))

@@ -56,7 +56,7 @@ func TestEvents_SurviveFailovers(t *testing.T) {
 		leader := c.leader(admin)
 		events := c.client(leader, key).Subscribe(session.SubscribeOptions{After: received.last})
 		received.read(events, 50)
-		c.nodes[leader].kill9()
+		c.nodes[leader].sendKill()
 		received.read(events, 50)
 		events.Close()
 		c.nodes[leader].awaitExit()

@@ -121,7 +121,7 @@ func (c *cluster) killAndWrite(node int, service string) time.Duration {
 		err  error
 	}
 	results := make(chan result, len(c.nodes))
-	c.nodes[node].kill9()
+	c.nodes[node].sendKill()
 	begin := time.Now()
 	for i, s := range c.nodes {
 		if i == node {

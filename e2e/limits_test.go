@@ -58,7 +58,7 @@ func (c *cluster) floodAndKill(service, admin string, crowds []loginBurst, mode 
 	c.must(0, http.StatusOK, allowService(admin, policies...))
 	lead := c.leader(admin)
 	var responded atomic.Int64
-	kill := sync.OnceFunc(c.nodes[lead].kill9)
+	kill := sync.OnceFunc(c.nodes[lead].sendKill)
 	var wg sync.WaitGroup
 	for _, w := range crowds {
 		for i := range burstSize {

@@ -235,7 +235,7 @@ func TestMigrate_ThroughRedis(t *testing.T) {
 // killOne kills a member and returns a function that restarts it.
 func (c *cluster) killOne(i int) (restart func()) {
 	c.t.Helper()
-	c.nodes[i].kill9()
+	c.nodes[i].sendKill()
 	return func() {
 		c.nodes[i].awaitExit()
 		c.nodes[i].start()

@@ -164,7 +164,7 @@ func testPowerLoss(t *testing.T, store string) {
 		for i, s := range c.nodes {
 			down.begin(i)
 			disks[i].writeControl(unflushedControl, 0)
-			s.kill9()
+			s.sendKill()
 		}
 		for _, d := range disks {
 			d.cutPower()

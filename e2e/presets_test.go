@@ -207,7 +207,7 @@ func TestPresets_RealTime(t *testing.T) {
 	}
 	wg.Wait()
 	for _, n := range c.nodes {
-		n.kill9()
+		n.sendKill()
 	}
 	for _, n := range c.nodes {
 		n.awaitExit()

@@ -57,12 +57,12 @@ func startProcess(t *testing.T, dir, name string, environ []string, path string,
 // kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	p.t.Helper()
-	p.signal(syscall.SIGKILL)
+	p.sendKill()
 	p.awaitExit()
 }
 
-// kill9 sends SIGKILL without waiting.
-func (p *process) kill9() { p.signal(syscall.SIGKILL) }
+// sendKill sends SIGKILL without waiting. The process keeps its ports and locks until awaitExit returns.
+func (p *process) sendKill() { p.signal(syscall.SIGKILL) }
 
 // terminate sends SIGTERM, waits, and checks for exit code 0.
 func (p *process) terminate() {

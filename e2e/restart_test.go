@@ -31,7 +31,7 @@ func TestRestart_AllNodesKilled(t *testing.T) {
 			down.begin(i)
 		}
 		for _, s := range c.nodes {
-			s.kill9()
+			s.sendKill()
 		}
 		for _, s := range c.nodes {
 			s.awaitExit()

@@ -49,7 +49,7 @@ func TestRotation_ConcurrentAcrossNodes(t *testing.T) {
 			successors[reply.body.Key]++
 		})
 		if i == 10 {
-			wg.Go(c.nodes[lead].kill9)
+			wg.Go(c.nodes[lead].sendKill)
 		}
 	}
 	wg.Wait()
