@@ -92,6 +92,14 @@ func TestFlowOf_UnknownKeysShareNothingWithLogoutsOfProviders(t *testing.T) {
 	}
 }
 
+func TestFlowOf_LogoutOfUnknownKeyIsUnauthenticated(t *testing.T) {
+	t.Parallel()
+	logout := &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{KeyHash: make([]byte, 32)}}
+	if f := batching.FlowOf(&fsmpb.Command{Kind: logout}, fsm.New(fsm.Options{})); !f.IsUnauthenticated() {
+		t.Errorf("got the flow %+v, which has an authenticated caller's share of a full disk", f)
+	}
+}
+
 func TestFlowOf_BackgroundWritesOfApplicationHaveLimitedShare(t *testing.T) {
 	t.Parallel()
 	flowOf := func(c *fsmpb.Transact) batching.Flow {
