@@ -18,9 +18,11 @@ const (
 	claimSilenceLimit = 5 * claimHeartbeatInterval
 	// backoffFactor is the pause after a compaction that failed or left the store full, as a multiple of its duration.
 	backoffFactor = 4
-	// workPerSnapshotByte converts Config.SnapshotBytes into a threshold for the work of transactions. With the default
-	// of 16 MiB, a restart replays about 4 s of such work.
-	workPerSnapshotByte = 256
+	// workPerLogByte converts Config.SnapshotBytes into a threshold for the work of transactions, in nanoseconds. With the
+	// default of 16 MiB, a restart replays about 4 s of such work.
+	workPerLogByte = 256
+	// workPerSnapshotByte raises that threshold for a large state, to about a minute for each GiB, as with Raft.
+	workPerSnapshotByte = 64
 	// partsPerRead is the number of snapshot parts per read request.
 	partsPerRead = 8
 )
@@ -68,7 +70,7 @@ func (l *Log) needsSnapshot(h *logHead) bool {
 		return true
 	case entries >= l.config.SnapshotEntries, bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes):
 		return true
-	case l.snapshots.work.Load() >= workPerSnapshotByte*max(l.config.SnapshotBytes, h.Snapshot.Bytes):
+	case l.snapshots.work.Load() >= max(workPerLogByte*l.config.SnapshotBytes, workPerSnapshotByte*h.Snapshot.Bytes):
 		return true
 	case -l.snapshots.stateGrowth.Load() >= max(l.config.SnapshotBytes, h.Snapshot.Bytes/2):
 		return true

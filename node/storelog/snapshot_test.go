@@ -237,6 +237,25 @@ func TestSnapshot_DueByWorkAlone(t *testing.T) {
 	a.awaitSnapshots(t, 1)
 }
 
+// After a lossy failover, no server is ready until it has replayed the work since the snapshot.
+func TestSnapshot_WorkThresholdGrowsSlowlyWithState(t *testing.T) {
+	t.Parallel()
+	a := newServer(t, newMemory(), func(c *configuration) { c.SnapshotBytes = 64 << 10 })
+	a.confirm(t)
+	a.submit(t, createShop())
+	grow := &fsmpb.Operation{Name: "setrange", Args: [][]byte{[]byte("pk"), []byte("1000000"), []byte("x")}}
+	// The state has 1 MB, which allows 64 ms of work. Each transaction has 20 ms.
+	for i, wantSnapshots := range []float64{1, 1, 1, 1, 2} {
+		a.submit(t, shopTransaction(slices.Repeat([]*fsmpb.Operation{grow}, 20)...))
+		if err := a.Compact(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.metric(t, "store_snapshots_total"); got != wantSnapshots {
+			t.Errorf("got %v snapshots after transaction %d, want %v", got, i+1, wantSnapshots)
+		}
+	}
+}
+
 func TestSnapshot_DueOnceAfterLargeDeletion(t *testing.T) {
 	t.Parallel()
 	a := newServer(t, newMemory(), func(c *configuration) { c.SnapshotBytes = 64 << 10 })
