@@ -44,8 +44,12 @@ func (w *pendingWrite) canFollow(h *logHead) bool {
 func (l *Log) deliverBatch(b *batching.Batch) {
 	defer l.chargeFlows(b)
 	l.pacer.wait(l.ctx, l.applied.Load())
+	uncertainBefore := l.uncertainSwaps.Load()
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		err := l.appendBatch(b, 0)
+		if l.uncertainSwaps.Load() != uncertainBefore { // its own, or that of a tick behind which it has waited
+			b.MarkInterrupted()
+		}
 		if err == nil || errors.Is(err, errWithdrawn) {
 			return
 		}
@@ -117,6 +121,9 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 			l.priority.lost(l.ctx)
 		}
 		now, err := l.resolveHeadCAS(w, h.Number+1, uncertain)
+		if uncertain {
+			l.uncertainSwaps.Add(1)
+		}
 		switch {
 		case errors.Is(err, errOutcomeLost):
 			commands.Fail(contract.ErrOutcomeUnknown())

@@ -91,6 +91,36 @@ func TestAppend_ResolvesLostResponses(t *testing.T) {
 	}
 }
 
+// A failover of the store begins during a swap. Its duration must not count as the time that the next batch will take,
+// or the writes that have waited for it are rejected. Time is simulated.
+func TestAppend_OutageDuringSwapShedsNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := newMemory()
+		a := newServer(t, store, nil)
+		a.confirm(t)
+		end := time.Now().Add(3500 * time.Millisecond)
+		store.setFault(func(name string, _ bool) error {
+			if name == "head" && time.Now().Before(end) {
+				return errors.New("the response is lost")
+			}
+			return nil
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		var writers sync.WaitGroup
+		for _, name := range []string{"in-flight", "queued"} {
+			writers.Go(func() {
+				if _, _, err := a.Submit(ctx, policy(name)); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+			})
+			synctest.Wait()
+		}
+		writers.Wait()
+	})
+}
+
 // A writer that stops between writing the entry and the head leaves only an orphaned record.
 func TestAppend_CrashBeforeSwapHasNoEffect(t *testing.T) {
 	t.Parallel()

@@ -115,6 +115,8 @@ type Log struct {
 	writing  sync.Mutex   // held while changing the head; lock before applying
 	number   uint64       // of the last batch; guarded by writing
 	priority headPriority // guarded by writing
+	// uncertainSwaps counts the compare-and-sets of the head that got no response, each when the store responds again.
+	uncertainSwaps atomic.Uint64
 
 	applying   sync.Mutex      // held while applying entries
 	position   appliedPosition // guarded by applying
