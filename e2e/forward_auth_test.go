@@ -253,6 +253,26 @@ func TestForwardAuth_NginxServesOthersAfterOneCheckFailed(t *testing.T) {
 	}
 }
 
+// Another server at a node's address must not be able to allow a request with an ordinary response.
+func TestForwardAuth_CaddyRequiresIdentityHeader(t *testing.T) {
+	testutil.RequireExternal(t, nil)
+	t.Parallel()
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Forwarded-Uri") == "/with-header" {
+			w.Header().Set("Remote-User", "")
+		}
+	}))
+	t.Cleanup(node.Close)
+	l := startProxy(t, &cluster{nodes: []*server{{api: node.Listener.Addr().String()}}}, proxies()[1], site(t))
+	testutil.Eventually(t, "an allowed request", func() error {
+		_, err := l.expect(http.StatusOK, script("/with-header"))
+		return err
+	})
+	if _, err := l.expect(http.StatusBadGateway, script("/without-header")); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestForwardAuth_HAProxySendsEachHeaderOnce(t *testing.T) {
 	testutil.RequireExternal(t, nil)
 	t.Parallel()

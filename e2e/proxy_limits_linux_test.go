@@ -39,6 +39,7 @@ func startLimitedProxy(t *testing.T, p proxy, file string, changes map[string]st
 			limited.held.Add(1)
 			<-t.Context().Done()
 		case r.URL.Path == "/v1/forward-auth" && !r.URL.Query().Has("status"):
+			w.Header().Set("Remote-User", "ada")
 			w.WriteHeader(http.StatusNoContent)
 		}
 	}))
