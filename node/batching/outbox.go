@@ -56,6 +56,8 @@ func New(c Config) *CommandOutbox {
 		backlogs: backlogTracker{costs: map[Flow]time.Duration{}},
 	}}
 	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
+	o.scheduler.windows.reductions = o.metrics.Counter("send_window_reductions_total",
+		"How often a slow commit reduced the writes that an application may have in flight at this node; 0 with a store.")
 	o.idle = sync.NewCond(&o.mu)
 	return o
 }

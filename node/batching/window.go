@@ -3,6 +3,8 @@ package batching
 import (
 	"cmp"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // The bounds on the cost that one group of flows has in flight. The rest waits in the queue, where it can still be
@@ -18,8 +20,9 @@ const (
 // maxGroupCost can wait at the leader until its callers have timed out with an unknown outcome. Such a group gets only
 // as much as the log serves it in the target time. It is not safe for concurrent use.
 type sendWindows struct {
-	target  time.Duration            // Config.TargetRoundTrip
-	reduced map[string]time.Duration // by group
+	target     time.Duration            // Config.TargetRoundTrip
+	reduced    map[string]time.Duration // by group
+	reductions prometheus.Counter
 }
 
 // of returns the cost that a group may have in flight.
@@ -38,6 +41,9 @@ func (w *sendWindows) observe(group string, inFlight, roundTrip time.Duration) {
 	if cost >= maxGroupCost {
 		delete(w.reduced, group)
 		return
+	}
+	if cost < w.of(group) {
+		w.reductions.Inc()
 	}
 	w.reduced[group] = cost
 }

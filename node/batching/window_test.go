@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
@@ -16,6 +18,23 @@ func newWindowedOutbox(deliver func(*batching.Batch)) *batching.CommandOutbox {
 		Limits: defaultLimits(), Validate: func(*fsmpb.Command) error { return nil }, Classify: flowOfWrite,
 		Deliver: deliver, TargetRoundTrip: time.Second,
 	})
+}
+
+func windowReductions(t *testing.T, o *batching.CommandOutbox) float64 {
+	t.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(o.Collectors()...)
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, family := range families {
+		if family.GetName() == "hydrastore_send_window_reductions_total" {
+			return family.GetMetric()[0].GetCounter().GetValue()
+		}
+	}
+	t.Fatal("the outbox has no metric for its send windows")
+	return 0
 }
 
 // Five nodes offer five times the 15 writes a second that a log commits. It needs 6.7 s for 20 writes of each.
@@ -68,6 +87,9 @@ func TestOutbox_WindowRecoversAfterStall(t *testing.T) {
 		if got.byCode[""] != 1000 || got.slowest > 30*time.Millisecond {
 			t.Errorf("got %v within %v, want 1,000 successes within 30ms", got.byCode, got.slowest)
 		}
+		if got := windowReductions(t, o); got != 1 {
+			t.Errorf("got %v reductions, want 1 for the stall and none for the recovery", got)
+		}
 	})
 }
 
@@ -83,6 +105,9 @@ func TestOutbox_LightLoadKeepsFullWindow(t *testing.T) {
 		offer(o, "shop", time.Second, time.Second)
 		if got := offer(o, "shop", time.Millisecond, 8*time.Millisecond); got.slowest != roundTrip {
 			t.Errorf("a burst took %v, want one round trip of %v", got.slowest, roundTrip)
+		}
+		if got := windowReductions(t, o); got != 0 {
+			t.Errorf("got %v reductions, want none", got)
 		}
 	})
 }
