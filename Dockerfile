@@ -2,7 +2,7 @@
 ARG FROM=build
 
 # Build: a static binary, with the module cache kept between builds.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 # Behind a proxy: --build-arg GOPROXY=… or HTTPS_PROXY=…, and --secret id=build_ca,src=ca.pem if it intercepts TLS.

@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 )
 
-// net/http limits only the bytes of a request's header. Its map takes about 100 bytes for a line of five, so 16 KiB of
-// short lines occupy 300 KiB for as long as the client leaves the request unfinished.
+// net/http allows 500 fields in a request's header, and as many announced trailers. Its maps take about 100 bytes for a
+// line of five, for as long as the client leaves the request unfinished.
 const (
 	// maxHeaderFields limits the fields of a request. Apache httpd, Envoy and HAProxy allow about 100 by default, and
 	// proxies add some.
@@ -20,7 +20,8 @@ const (
 )
 
 // limitHeaderFields rejects a request with too many header fields, as net/http rejects one with too many bytes: with
-// status 431, and without waiting for its body. A proxy's request may first wait for its client's turn.
+// status 431, and without waiting for its body. Unlike with http.Server.MaxHeaderValueCount, a proxy's request may
+// first wait for its client's turn.
 func (s *Server) limitHeaderFields(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fields := len(r.Trailer) // net/http makes a map of the names that the field Trailer announces
@@ -41,8 +42,8 @@ func (s *Server) limitHeaderFields(next http.Handler) http.Handler {
 	})
 }
 
-// withoutTrailer returns a request that keeps no trailer. No route uses one, and net/http parses up to a thousand of
-// its fields into r at the end of a chunked body, whether announced or not.
+// withoutTrailer returns a request that keeps no trailer. No route uses one, and net/http parses up to 500 of its
+// fields into r at the end of a chunked body, whether announced or not.
 func withoutTrailer(r *http.Request) *http.Request {
 	if r.ContentLength >= 0 {
 		return r

@@ -3,6 +3,7 @@ package api_test
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"runtime"
 	"strconv"
 	"strings"
@@ -15,7 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
-// Each input has thousands of short fields. The test is not parallel, because it measures the heap.
+// Each input has about as many short fields as are accepted. The test is not parallel, because it measures the heap.
 func TestMemory_WaitingRequestKeepsNoParsedFields(t *testing.T) {
 	const requests, maxBytesEach = 100, 48 << 10
 	fields := func(n int, format string) string {
@@ -27,6 +28,7 @@ func TestMemory_WaitingRequestKeepsNoParsedFields(t *testing.T) {
 	}
 	login := `{"user":"ada","password":"a guess"}`
 	flat := "mode=sessiongenerate&user=ada&password=guess" + fields(1900, "&%s")
+	trailer := fields(http.DefaultMaxHeaderValueCount, "%s:\r\n")
 	heap := func() int {
 		var stats runtime.MemStats
 		runtime.GC()
@@ -35,7 +37,7 @@ func TestMemory_WaitingRequestKeepsNoParsedFields(t *testing.T) {
 	}
 	for name, input := range map[string]string{
 		"trailer": fmt.Sprintf("POST /v1/sessions HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"+
-			"Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n%s\r\n", len(login), login, fields(750, "%s:\r\n")),
+			"Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n%s\r\n", len(login), login, trailer),
 		"LiveJournal arguments": fmt.Sprintf("POST /interface/flat HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s",
 			len(flat), flat),
 	} {

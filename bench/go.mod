@@ -1,6 +1,6 @@
 module github.com/hydrastore/hydrastore/bench
 
-go 1.26.0
+go 1.27.0
 
 replace github.com/hydrastore/hydrastore => ../
 
@@ -36,7 +36,6 @@ require (
 	github.com/coreos/go-systemd/v22 v22.8.0 // indirect
 	github.com/dchest/siphash v1.2.3 // indirect
 	github.com/dustin/go-humanize v1.1.0 // indirect
-	github.com/go-json-experiment/json v1.27.2 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/gogo/protobuf v1.3.2 // indirect

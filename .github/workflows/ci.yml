@@ -32,7 +32,7 @@ jobs:
     timeout-minutes: 45
     container:
       # scripts/ci-deps installs packages of Debian 12. The tests create user, mount and network namespaces.
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v4

@@ -1,14 +1,13 @@
 package rest
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"math"
 	"net/netip"
 	"reflect"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"

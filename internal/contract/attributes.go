@@ -2,11 +2,10 @@ package contract
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/session"
 )

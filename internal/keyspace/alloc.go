@@ -11,7 +11,7 @@ const (
 	pageBytes = 8 << 10
 )
 
-// sizeClasses are the larger size classes of Go 1.26, from internal/runtime/gc/sizeclasses.go. They are part of the log
+// sizeClasses are the larger size classes of Go 1.27, from internal/runtime/gc/sizeclasses.go. They are part of the log
 // format, so they must not depend on the runtime that a node was built with.
 var sizeClasses = [...]int{
 	288, 320, 352, 384, 416, 448, 480, 512, 576, 640, 704, 768, 896, 1024, 1152, 1280, 1408, 1536, 1792, 2048, 2304,

@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// KeyExchanges returns a value for tls.Config.CurvePreferences: the defaults of Go 1.26 without P-521, which costs the
+// KeyExchanges returns a value for tls.Config.CurvePreferences: the defaults of Go 1.27 without P-521, which costs the
 // server several times as much as any other. Every TLS 1.3 client supports P-256 (RFC 8446, section 9.1).
 func KeyExchanges() []tls.CurveID {
 	return []tls.CurveID{

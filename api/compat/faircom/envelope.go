@@ -2,9 +2,8 @@ package faircom
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
 	"github.com/hydrastore/hydrastore/session"

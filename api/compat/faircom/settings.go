@@ -2,12 +2,11 @@ package faircom
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"maps"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
 	"github.com/hydrastore/hydrastore/internal/contract"

@@ -3,11 +3,10 @@ package netx
 import (
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
 	"github.com/hydrastore/hydrastore/api/protocol"

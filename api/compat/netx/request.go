@@ -3,8 +3,7 @@ package netx
 import (
 	"bytes"
 	"encoding/json"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
 )

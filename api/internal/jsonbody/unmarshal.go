@@ -1,12 +1,11 @@
 package jsonbody
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"reflect"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/hydrastore/hydrastore/session"
 )

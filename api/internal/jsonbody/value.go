@@ -3,9 +3,8 @@ package jsonbody
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Value is one value within a body. It is valid as long as the body is, and may be read more than once.

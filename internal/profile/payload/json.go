@@ -1,12 +1,11 @@
 package payload
 
 import (
+	"encoding/json/jsontext"
 	"iter"
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 const jsonSpace = " \t\r\n"
