@@ -86,10 +86,7 @@ func TestScan_ReturnsNamesOfSessionKeys(t *testing.T) {
 		must[string](t)(c.Set(ctx, "sess:secret"+string(rune('a'+i)), i, time.Hour).Result())
 	}
 	must[string](t)(c.Set(ctx, "other:x", "x", time.Hour).Result())
-	var listed []string
-	for i := c.Scan(ctx, 0, "sess:*", 10).Iterator(); i.Next(ctx); {
-		listed = append(listed, i.Val())
-	}
+	listed := slices.Collect(c.Scan(ctx, 0, "sess:*", 10).Iterator().Vals(ctx))
 	if len(listed) != 25 || listed[0] != "sess:secreta" {
 		t.Fatalf("got %d names: %.200q", len(listed), listed)
 	}

@@ -18,7 +18,7 @@ type Config struct {
 }
 
 // New returns middleware that checks each request with auth. Behind a proxy, set middleware.Config.ClientIP to the
-// server's IPExtractor. Context.RealIP is not used, because by default it trusts headers that any client can send.
+// server's IPExtractor. Context.RealIP is not used.
 func New(auth *middleware.Authenticator, config Config) echo.MiddlewareFunc {
 	if config.ErrorHandler == nil {
 		config.ErrorHandler = toHTTPError

@@ -117,7 +117,7 @@ func TestStream_IsAnAgeFileWithoutAPublicKey(t *testing.T) {
 		t.Errorf("age decrypts %q", got)
 	}
 	var forged bytes.Buffer
-	must(0, must(age.Encrypt(&forged, must(age.GenerateX25519Identity()).Recipient())).Close())
+	must(0, must(age.Encrypt(&forged, must(age.GenerateHybridIdentity()).Recipient())).Close())
 	if _, err := decrypt(ring(key), forged.Bytes(), ""); !errors.Is(err, encryption.ErrKey) {
 		t.Errorf("file for a public key: got %v", err)
 	}
