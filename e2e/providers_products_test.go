@@ -45,7 +45,7 @@ func products() []product {
 			settings: fields{"end_session": true},
 		},
 		{
-			id: "oidc-provider", title: "oidc-provider 9.16.1 (CI)", inCI: true, start: startNodeProvider,
+			id: "oidc-provider", title: "oidc-provider 9.17.0 (CI)", inCI: true, start: startNodeProvider,
 			settings: fields{"end_session": true, "revoke_token": true},
 		},
 		replayedProduct("google", "Google"), replayedProduct("entra", "Entra ID"), replayedProduct("okta", "Okta"),

@@ -39,7 +39,7 @@ func goClients() []client {
 			breaksOverRedis: redisAcceptsStaleWrites(),
 		},
 		{
-			name: "gorilla/sessions 1.4.0, boj/redistore 1.4.1, redigo 1.9.3", dir: "go/gorilla",
+			name: "gorilla/sessions 1.4.0, boj/redistore 1.4.2, redigo 1.9.3", dir: "go/gorilla",
 			userField: "user_id", advice: "at login: `session.ID = \"\"`", command: goProgram,
 			breaks: map[property]string{
 				staleWriteAfterView: oldID, sessionsAreListed: noList, allCanBeCleared: noClear,
@@ -47,7 +47,7 @@ func goClients() []client {
 			breaksOverRedis: redisAcceptsStaleWrites(),
 		},
 		{
-			name: "gin 1.12.0, gin-contrib/sessions 1.0.4, redigo 1.9.3", dir: "go/gin",
+			name: "gin 1.13.0, gin-contrib/sessions 1.1.6, redigo 1.9.3", dir: "go/gin",
 			userField: "user_id", command: goProgram,
 			breaks: map[property]string{
 				loginRenewsID:       "the library cannot give a session a new id",

@@ -12,7 +12,7 @@ import (
 
 func javaClients() []client {
 	return []client{{
-		name: "Spring Boot 4.2.0, Spring Session 4.2.0, Spring Security, Lettuce 7.8.0", dir: "java/spring",
+		name: "Spring Boot 4.2.1, Spring Session 4.2.0, Spring Security, Lettuce 7.8.0", dir: "java/spring",
 		command: java, breaks: neitherListNorClear(),
 	}}
 }

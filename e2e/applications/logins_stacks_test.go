@@ -90,7 +90,7 @@ func wholeApplications() []loginStack {
 func pythonStacks() []loginStack {
 	return []loginStack{
 		{
-			id: "allauth", name: "Django 5.2.20, allauth 65.23.2", command: shared(python, "python/allauth"), user: "1",
+			id: "allauth", name: "Django 6.1.4, allauth 65.25.0", command: shared(python, "python/allauth"), user: "1",
 			login: "POST /accounts/login/ login=ann&password=correct-horse", logout: "POST /accounts/logout/",
 			write: changeRequest,
 		},
@@ -141,7 +141,7 @@ func otherStacks() []loginStack {
 			write: changeRequest,
 		},
 		{
-			id: "spring", name: "Spring Boot 4.2.0, form login", command: shared(java, "java/spring"),
+			id: "spring", name: "Spring Boot 4.2.1, form login", command: shared(java, "java/spring"),
 			sharedConnection: true,
 		},
 		{
@@ -167,7 +167,7 @@ func otherStacks() []loginStack {
 			sharedConnection: true, write: changeRequest,
 		},
 		{
-			id: "better-auth", name: "better-auth 1.7.30", command: shared(node, "node/better-auth"), inCI: true,
+			id: "better-auth", name: "better-auth 1.7.32", command: shared(node, "node/better-auth"), inCI: true,
 			sharedConnection: true, header: http.Header{"Origin": {"http://shop.example"}},
 			login:  `POST /api/auth/sign-in/email {"email":"ann@example.com","password":"correct-horse"}`,
 			logout: "POST /api/auth/sign-out {}", write: `POST /api/auth/update-user {"name":"Ann"}`,

@@ -27,13 +27,13 @@ func nodeClients() []client {
 			breaksOverRedis: redisAcceptsStaleWrites(),
 		},
 		{
-			name: "express-session 1.19.0, own store, @valkey/valkey-glide 2.5.3", dir: "node/express-glide", command: node,
+			name: "express-session 1.19.0, own store, @valkey/valkey-glide 2.6.2", dir: "node/express-glide", command: node,
 			advice:          "`requestTimeout: 10_000`: the default is less than a failover takes",
 			breaks:          map[property]string{sessionsAreListed: noList, allCanBeCleared: noClear},
 			breaksOverRedis: redisAcceptsStaleWrites(),
 		},
 		{
-			name: "@fastify/session 11.1.3, fastify-session-redis-store 7.1.2, ioredis 5.11.1",
+			name: "@fastify/session 11.2.2, fastify-session-redis-store 7.1.2, ioredis 6.2.0",
 			dir:  "node/fastify", command: node,
 			breaksOverRedis: redisAcceptsStaleWrites(),
 		},

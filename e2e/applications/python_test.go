@@ -11,11 +11,11 @@ import (
 func pythonClients() []client {
 	return []client{
 		{
-			name: "Django 5.2.20 with its own cache backend, redis-py 8.2.1", dir: "python/django", command: python,
+			name: "Django 6.1.4 with its own cache backend, redis-py 8.2.1", dir: "python/django", command: python,
 			breaks: map[property]string{sessionsAreListed: "Django's cache can be cleared, but not listed"},
 		},
 		{
-			name: "Django 5.2.20, django-redis 7.0.0", dir: "python/django", variant: "django-redis",
+			name: "Django 6.1.4, django-redis 7.0.0", dir: "python/django", variant: "django-redis",
 			command: func(t *testing.T, appDir string) (*exec.Cmd, error) {
 				command, err := python(t, appDir)
 				if err == nil {
