@@ -95,8 +95,7 @@ func (c *Cluster) callProtobufRPC(
 
 // toRPCError converts an error to its RPC form.
 func toRPCError(err error) error {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return link.NewCallError(string(e.Code), err.Error())
 	}
 	return err

@@ -122,8 +122,7 @@ func readTemplate(files fs.FS, dir, name string) (string, error) {
 
 // prefixErrorWithTemplateDir prefixes the operator's directory to the file, line and column that html/template reports.
 func prefixErrorWithTemplateDir(dir string, err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return err
 	}
 	text := err.Error()

@@ -161,8 +161,7 @@ const defaultRetryAfter = "2"
 // errorResponse renders an error, on the originating page if it is known.
 func (p *pageHandler) errorResponse(f protocol.Failure) protocol.Response {
 	v := p.newView(pageMessage)
-	var failed *pageError
-	if errors.As(f.Err, &failed) {
+	if failed, ok := errors.AsType[*pageError](f.Err); ok {
 		v = failed.view
 	}
 	if v.Problem == nil {

@@ -144,8 +144,7 @@ func (c *AuthenticatorChain) IsLocal(storedHash string) bool {
 }
 
 func errUnavailable(cause error) error {
-	var coded *session.Error
-	if errors.As(cause, &coded) {
+	if coded, ok := errors.AsType[*session.Error](cause); ok {
 		return coded
 	}
 	return &session.Error{

@@ -138,8 +138,7 @@ func NormalizeApplication(a session.Application) (session.Application, error) {
 
 // withField returns a copy of a coded error with its Field replaced.
 func withField(err error, field string) error {
-	var e *session.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*session.Error](err); ok {
 		named := *e
 		named.Field = field
 		return &named

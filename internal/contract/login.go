@@ -88,8 +88,7 @@ func validateLoginSizes(l session.Login) error {
 // AsSealedAttributeError prefixes the Field of an attribute error with "sealed_", as requests name sealed
 // attributes.
 func AsSealedAttributeError(err error) error {
-	var e *session.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*session.Error](err); ok {
 		named := *e
 		named.Field = "sealed_" + e.Field
 		return &named

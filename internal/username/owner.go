@@ -33,8 +33,7 @@ func FoldOwner(name string) (string, error) {
 // application.
 func FoldPrefix(prefix string) (string, error) {
 	folded, err := FoldOwner(prefix)
-	var e *session.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*session.Error](err); ok {
 		about := *e
 		about.Field = "user_prefix"
 		return "", &about

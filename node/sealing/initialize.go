@@ -58,8 +58,7 @@ func (kr *Keyring) deriveNewKeys(ctx context.Context) {
 		return
 	}
 	err := kr.Initialize(ctx)
-	var mismatch *passphraseMismatchError
-	if errors.As(err, &mismatch) {
+	if mismatch, ok := errors.AsType[*passphraseMismatchError](err); ok {
 		kr.config.Logger.Error(
 			"this node cannot open the sealed values of migrated sessions",
 			slog.String("error", mismatch.message),

@@ -10,16 +10,14 @@ import (
 )
 
 func fieldOf(err error) string {
-	var e *session.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*session.Error](err); ok {
 		return e.Field
 	}
 	return ""
 }
 
 func retryAfter(err error) time.Duration {
-	var e *session.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*session.Error](err); ok {
 		return e.RetryAfter
 	}
 	return 0

@@ -83,8 +83,7 @@ func (s *Sender) attempt(ctx context.Context, id string, e *session.Event) error
 
 // errorWithoutURL omits the receiver's URL, which may contain a secret.
 func errorWithoutURL(err error) string {
-	var urlErr *url.Error
-	if errors.As(err, &urlErr) {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
 		err = urlErr.Err
 	}
 	return err.Error()

@@ -81,8 +81,7 @@ func (e *requestEnvelope) successResponse(result any, c *actionCall) protocol.Re
 // errorResponse renders an error. f.Err carries the request if it was parsed.
 func errorResponse(f protocol.Failure) protocol.Response {
 	e := &requestEnvelope{}
-	var known *requestError
-	if errors.As(f.Err, &known) {
+	if known, ok := errors.AsType[*requestError](f.Err); ok {
 		e = known.envelope
 	}
 	code, text := e.errorCodeOf(f)

@@ -96,8 +96,7 @@ func (e *errorWithRequest) Unwrap() error { return e.err }
 
 // faultOf converts a failure to a LiveJournal fault.
 func faultOf(f protocol.Failure) fault {
-	var r *validationError
-	if errors.As(f.Err, &r) {
+	if r, ok := errors.AsType[*validationError](f.Err); ok {
 		return r.fault
 	}
 	e := f.Public

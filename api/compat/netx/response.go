@@ -84,8 +84,7 @@ func (r *request) successResponse(result any, errReportedInResult error) protoco
 // errorResponse renders an error. f.Err carries the request if it was parsed.
 func errorResponse(f protocol.Failure) protocol.Response {
 	r := &request{id: json.RawMessage("null")}
-	var known *errorWithRequest
-	if errors.As(f.Err, &known) {
+	if known, ok := errors.AsType[*errorWithRequest](f.Err); ok {
 		r = known.request
 	}
 	code := rpcErrorCode(f)
@@ -108,8 +107,7 @@ func errorResponse(f protocol.Failure) protocol.Response {
 
 // rpcErrorCode returns the JSON-RPC code of a failure.
 func rpcErrorCode(f protocol.Failure) int {
-	var prescribed *rpcError
-	if errors.As(f.Err, &prescribed) {
+	if prescribed, ok := errors.AsType[*rpcError](f.Err); ok {
 		return prescribed.code
 	}
 	switch f.Public.Code {

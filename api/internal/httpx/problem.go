@@ -58,12 +58,10 @@ func (e *StatusError) Unwrap() error { return e.Coded }
 // StatusAndPublicError returns the status and the public error for err. An error without a code is internal, and its
 // text is hidden.
 func StatusAndPublicError(err error) (status int, publicErr *session.Error) {
-	var withStatus *StatusError
-	if errors.As(err, &withStatus) {
+	if withStatus, ok := errors.AsType[*StatusError](err); ok {
 		return withStatus.Status, withStatus.Coded
 	}
-	var echoErr *echo.HTTPError
-	if errors.As(err, &echoErr) {
+	if echoErr, ok := errors.AsType[*echo.HTTPError](err); ok {
 		return translateEchoError(echoErr)
 	}
 	var coded *session.Error

@@ -238,8 +238,7 @@ func (h *handshake) rejectHello(err error) error {
 
 // versionErrorToRejection converts a unsupportedVersionError to a rejection and returns other errors unchanged.
 func versionErrorToRejection(err error) error {
-	var v unsupportedVersionError
-	if errors.As(err, &v) {
+	if v, ok := errors.AsType[unsupportedVersionError](err); ok {
 		return &handshakeRejectedError{reason: rejectVersion, text: v.Error()}
 	}
 	return err

@@ -184,8 +184,7 @@ func (l *Link) logOutboundRejection(addr string, p ConnPurpose, err error) {
 // handshakeErrorKind classifies a handshake error for rate limiting. It omits the error text, which the peer can
 // influence.
 func handshakeErrorKind(err error) string {
-	var rejected *handshakeRejectedError
-	if errors.As(err, &rejected) {
+	if rejected, ok := errors.AsType[*handshakeRejectedError](err); ok {
 		return fmt.Sprint("rejection ", rejected.reason)
 	}
 	for inner := err; inner != nil; inner = errors.Unwrap(inner) {

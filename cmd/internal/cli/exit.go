@@ -142,8 +142,7 @@ func formatError(e *session.Error) string {
 
 // errorMessage returns the message of a coded error without its code.
 func errorMessage(err error) string {
-	var coded *session.Error
-	if errors.As(err, &coded) {
+	if coded, ok := errors.AsType[*session.Error](err); ok {
 		return coded.Message
 	}
 	return err.Error()

@@ -107,8 +107,7 @@ func newMigrationEndpoint(name string) (*migrationEndpoint, error) {
 // clusterID returns the cluster's ID, which also verifies that the server is reachable.
 func (s *migrationEndpoint) clusterID(ctx context.Context) (string, error) {
 	status, err := s.ClusterStatus(ctx)
-	var unconnected *net.OpError
-	if errors.As(err, &unconnected) {
+	if unconnected, ok := errors.AsType[*net.OpError](err); ok {
 		return "", &session.Error{Code: session.CodeOf(err), Message: fmt.Sprintf(
 			"cannot reach the server with the socket %s (api.socket), which must run on this machine: %v",
 			s.socket, unconnected.Err)}

@@ -161,8 +161,7 @@ func wrapUsageErrors(c *cobra.Command) {
 	c.SuggestionsMinimumDistance = 2
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		text := err.Error()
-		var unknown *pflag.NotExistError
-		if errors.As(err, &unknown) {
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 			if near := config.ClosestMatch(unknown.GetSpecifiedName(), flagNames(c)); near != "" {
 				text += "; did you mean --" + near + "?"
 			}

@@ -472,8 +472,7 @@ func TestLoad_Errors(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			_, err := load(t, c.yaml, c.environ, c.flags)
-			var problems config.Problems
-			if !errors.As(err, &problems) {
+			if _, ok := errors.AsType[config.Problems](err); !ok {
 				t.Fatalf("got %v, want Problems", err)
 			}
 			for _, want := range c.want {

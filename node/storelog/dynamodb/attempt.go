@@ -83,12 +83,10 @@ func (s *Store) sendOnce(ctx context.Context, request func(context.Context) erro
 
 // classifyError converts the error of a DynamoDB request to an attempt.StoreError.
 func classifyError(err error, sent bool) *attempt.StoreError {
-	var coded *session.Error
-	if errors.As(err, &coded) {
+	if coded, ok := errors.AsType[*session.Error](err); ok {
 		return &attempt.StoreError{Code: coded.Code, Message: coded.Message, Cause: coded.Err}
 	}
-	var api smithy.APIError
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		var response *smithyhttp.ResponseError
 		return classifyAPIError(api, errors.As(err, &response) && response.HTTPStatusCode() < http.StatusInternalServerError)
 	}
