@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json/v2"
 	"net/url"
 	"slices"
 	"strings"
@@ -35,6 +36,9 @@ func idsInCookieValue(value string) []string {
 	if dot := strings.LastIndexByte(signed, '.'); dot >= 0 { // also Fastify, Flask, and Tomcat's name of the node
 		ids = append(ids, signed[:dot])
 	}
+	if id, ok := fastifyStoreID(value); ok {
+		ids = append(ids, id)
+	}
 	if len(value) > beakerSignatureLength && isHex(value[:beakerSignatureLength]) {
 		ids = append(ids, value[beakerSignatureLength:])
 	}
@@ -43,6 +47,25 @@ func idsInCookieValue(value string) []string {
 		ids = append(ids, string(decoded)) // Spring Session
 	}
 	return ids
+}
+
+// fastifyStoreID returns the id under which @fastify/session 11.2 stores the session of a cookie. The cookie has a
+// prefix, the JSON array [store id, session id] in base64url, a dot and a signature (the library's lib/session.js).
+func fastifyStoreID(value string) (id string, ok bool) {
+	signed, ok := strings.CutPrefix(value, "@fastify/session:v1.")
+	if !ok {
+		return "", false
+	}
+	encoded, _, _ := strings.Cut(signed, ".")
+	array, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil {
+		return "", false
+	}
+	var ids [2]string
+	if err := json.Unmarshal(array, &ids); err != nil {
+		return "", false
+	}
+	return ids[0], true
 }
 
 func isHex(text string) bool { return strings.Trim(text, "0123456789abcdef") == "" }

@@ -90,6 +90,7 @@ func TestFindSession_AcceptsWhatDevelopersPaste(t *testing.T) {
 	t.Parallel()
 	const hexID, uuid = "0f1e2d3c4b5a69788796a5b4c3d2e1f0", "3f2b8c1e-7a54-4c0e-9d11-0a1b2c3d4e5f"
 	signed := "s%3A" + expressID + ".k5v%2BxJ0Qm%2FqY3"
+	fastifyIDs := base64.RawURLEncoding.EncodeToString([]byte(`["` + expressID + `","` + hexID + `"]`))
 	for _, test := range []struct{ framework, name, cookie string }{
 		{"express", "sess:" + expressID, expressID + "\n"},
 		{"express", "sess:" + expressID, "sess:" + expressID},
@@ -98,6 +99,7 @@ func TestFindSession_AcceptsWhatDevelopersPaste(t *testing.T) {
 		{"express", "sess:" + expressID, "Cookie: theme=dark; connect.sid=" + signed + "; _ga=GA1.1.7"},
 		{"express", "sess:" + expressID, "Set-Cookie: connect.sid=" + signed + "; Path=/; HttpOnly"},
 		{"", "sess:" + expressID, signed},
+		{"fastify", "sess:" + expressID, "sessionId=@fastify/session:v1." + fastifyIDs + ".k5v+xJ0Qm/qY3"},
 		{"django", ":1:django.contrib.sessions.cache" + hexID, "sessionid=" + hexID},
 		{"spring", "spring:session:sessions:" + uuid, "SESSION=" + base64.StdEncoding.EncodeToString([]byte(uuid))},
 		{"rails", fmt.Sprintf("_session_id:2::%x", sha256.Sum256([]byte(hexID))), hexID},
