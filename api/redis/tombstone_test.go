@@ -34,7 +34,7 @@ func TestMulti_ReplacesSession(t *testing.T) {
 	w.play("[]", "HGETALL session:a")
 }
 
-func TestTombstone_SuppressesOnlyUnconditionalWritesOfTheUser(t *testing.T) {
+func TestTombstone_SuppressesOnlyStaleWritesOfTheUser(t *testing.T) {
 	t.Parallel()
 	for exists, writes := range map[string][]string{
 		":0": {

@@ -18,7 +18,7 @@ const (
 )
 
 // Command is a row of the command table; callers must not modify it. All args exclude the command's name. Run,
-// Unconditional and Timeout require args that [Command.CheckArity] accepts.
+// Unconditional, UpdateOnly and Timeout require args that [Command.CheckArity] accepts.
 type Command struct {
 	Name  string // lower case
 	Arity int    // as in Redis: the number of arguments including the name; -n means at least n
@@ -32,8 +32,11 @@ type Command struct {
 	// an [Error] or comes from the Tx.
 	Run func(tx Tx, args []string) (Reply, error)
 	// Unconditional reports whether the command stores its arguments whatever value the key has. A logout tombstone may
-	// suppress only such writes. Nil means false.
+	// suppress such a write. Nil means false.
 	Unconditional func(args []string) bool
+	// UpdateOnly reports whether the command's only condition is that the key exists, and its reply is null otherwise.
+	// A logout tombstone may suppress such a write, with that reply. Nil means false.
+	UpdateOnly func(args []string) bool
 	// Timeout is set for blocking commands and returns how long the client wants to wait; 0 means forever. Run never
 	// blocks: it returns a null reply, as Redis does inside MULTI, and the caller waits and retries. After an error,
 	// the arguments are invalid or do not ask to wait, and the first reply of Run is final. Timeout is not metered, and

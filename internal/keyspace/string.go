@@ -24,7 +24,10 @@ func stringCommands() []Command {
 		{Name: "mset", Arity: -3, Flags: Write, Keys: keyValuePairs, Run: mset, Unconditional: alwaysTrue},
 		{Name: "msetnx", Arity: -3, Flags: Write, Keys: keyValuePairs, Run: msetnx},
 		{Name: "psetex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("psetex", inMillis), Unconditional: alwaysTrue},
-		{Name: "set", Arity: -3, Flags: Write, Keys: oneKey, Run: setString, Unconditional: isUnconditionalSet},
+		{
+			Name: "set", Arity: -3, Flags: Write, Keys: oneKey, Run: setString,
+			Unconditional: isUnconditionalSet, UpdateOnly: isUpdateOnlySet,
+		},
 		{Name: "setex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("setex", inSeconds), Unconditional: alwaysTrue},
 		{Name: "setnx", Arity: 3, Flags: Write, Keys: oneKey, Run: msetnx},
 		{Name: "setrange", Arity: 4, Flags: Write, Keys: oneKey, Run: setrange},
@@ -138,6 +141,11 @@ func (o stringOptions) conditionHolds(tx Tx, command, key string) (bool, error) 
 func isUnconditionalSet(args []string) bool {
 	o, err := parseStringOptions("set", args[2:])
 	return err == nil && o.existence == "" && o.condition == "" && !o.get
+}
+
+func isUpdateOnlySet(args []string) bool {
+	o, err := parseStringOptions("set", args[2:])
+	return err == nil && o.existence == "xx" && o.condition == "" && !o.get
 }
 
 func setString(tx Tx, args []string) (Reply, error) {

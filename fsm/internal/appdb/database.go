@@ -67,6 +67,7 @@ func (d database) Put(key string, e keyspace.Entry) {
 	switch {
 	case hasHint && d.isStaleWrite(k, hint):
 		k.suppressed = &suppressedWrite{user: hint.Owner, banned: d.isBanned(k, hint.Owner, hint.Unreadable)}
+		d.isSuppressed = true
 		return
 	case hasHint && !hint.Partial:
 		k.setOwner(hint)

@@ -55,6 +55,9 @@ func (o *overlay) execute(op *fsmpb.Operation) (reply keyspace.Reply) {
 		o.args = argumentsOf(op)
 		reply = o.newReply(runCommand(o.command, tx, o.args))
 	})
+	if o.isSuppressed && o.isUpdateOnly() {
+		return keyspace.Reply{Kind: keyspace.KindNull}
+	}
 	return reply
 }
 
@@ -112,8 +115,16 @@ func boolReply(b bool) keyspace.Reply {
 // isUnconditional reports whether the running operation is a client's command that stores its arguments whatever the
 // key holds.
 func (o *overlay) isUnconditional() bool {
-	if o.op.InScript || len(o.tx.Watches) > 0 || o.command == nil {
-		return false
-	}
-	return o.command.Unconditional != nil && o.command.Unconditional(o.args)
+	return o.isUnguardedCommand() && o.command.Unconditional != nil && o.command.Unconditional(o.args)
+}
+
+// isUpdateOnly reports whether the running operation is a client's command that stores its arguments if the key
+// exists, whatever it holds.
+func (o *overlay) isUpdateOnly() bool {
+	return o.isUnguardedCommand() && o.command.UpdateOnly != nil && o.command.UpdateOnly(o.args)
+}
+
+// isUnguardedCommand reports whether the running operation is a command that depends on no script and no WATCH.
+func (o *overlay) isUnguardedCommand() bool {
+	return o.command != nil && !o.op.InScript && len(o.tx.Watches) == 0
 }

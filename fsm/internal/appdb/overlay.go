@@ -65,12 +65,13 @@ type txState struct {
 
 // operationState describes the running operation.
 type operationState struct {
-	op          *fsmpb.Operation
-	command     *keyspace.Command // nil for an internal operation
-	args        []string
-	hints       []*fsmpb.OwnerHint // that it has not used yet
-	sessionKeys map[string]bool    // the names of op.SessionKeys, if there are many; see isSessionKey
-	source      *txKey             // the first existing key that it has read
+	op           *fsmpb.Operation
+	command      *keyspace.Command // nil for an internal operation
+	args         []string
+	hints        []*fsmpb.OwnerHint // that it has not used yet
+	sessionKeys  map[string]bool    // the names of op.SessionKeys, if there are many; see isSessionKey
+	source       *txKey             // the first existing key that it has read
+	isSuppressed bool               // a tombstone or a ban has suppressed one of its writes
 }
 
 // txKey is a key as the transaction sees it.

@@ -13,9 +13,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A tombstone records that a user's session under a Redis key has ended. It suppresses only stale writes: unconditional
-// writes that would restore that user's session, typically from a request that loaded it before the logout. Libraries
-// may store the next login under the same key, so reading the key after the logout lifts the tombstone.
+// A tombstone records that a user's session under a Redis key has ended. It suppresses only stale writes: those that
+// ignore the key's value and would restore that user's session, typically from a request that loaded it before the
+// logout. Libraries may store the next login under the same key, so reading the key after the logout lifts the
+// tombstone.
 type tombstone struct {
 	user  userDigest // of the session
 	seq   uint64     // of the session
@@ -104,7 +105,7 @@ func (o *overlay) isStaleWrite(k *txKey, hint *fsmpb.OwnerHint) bool {
 	t, imported := k.tombstone, o.tx.Imported
 	freshIDs := hint.FreshIds || imported
 	switch {
-	case !imported && !o.isUnconditional():
+	case !imported && !o.isUnconditional() && !o.isUpdateOnly():
 		return false
 	case o.isBanned(k, hint.Owner, hint.Unreadable && k.owner == ""):
 		return true
