@@ -104,7 +104,7 @@ func pythonStacks() []loginStack {
 			id: "flask-login", name: "Flask-Login 0.6.3", command: shared(python, "python/flask-session"), inCI: true,
 		},
 		{
-			id: "flask-security", name: "Flask-Security 5.9.2", command: script("python/with_flask_security.py"),
+			id: "flask-security", name: "Flask-Security 5.9.4", command: script("python/with_flask_security.py"),
 			login: "GET /login | POST /login csrf_token=$csrf_token&email=ann@example.com&password=correct-horse",
 		},
 		{
@@ -145,7 +145,7 @@ func otherStacks() []loginStack {
 			sharedConnection: true,
 		},
 		{
-			id: "spring-oidc", name: "Spring Boot 4.2.0, OIDC login", command: script("spring/Oidc.java"),
+			id: "spring-oidc", name: "Spring Boot 4.2.1, OIDC login", command: script("spring/Oidc.java"),
 			backend: script("node/provider.js"), sharedConnection: true, login: "GET /oauth2/authorization/idp",
 		},
 		{id: "sa-token", name: "Sa-Token 1.45.0", command: script("sa-token/SaToken.java"), readOnly: true},
@@ -155,15 +155,15 @@ func otherStacks() []loginStack {
 			sharedConnection: true, write: changeRequest,
 		},
 		{
-			id: "fastify", name: "Fastify 5.12.10, @fastify/passport 4.0.3", command: script("node/fastify.js"),
+			id: "fastify", name: "Fastify 5.12.10, @fastify/passport 4.0.5", command: script("node/fastify.js"),
 			sharedConnection: true, login: "POST /login?" + annsForm,
 		},
 		{
-			id: "koa", name: "Koa 3.3.0, koa-passport 6.0.0", command: script("node/koa.js"),
+			id: "koa", name: "Koa 3.3.1, koa-passport 6.0.0", command: script("node/koa.js"),
 			sharedConnection: true, login: "POST /login?" + annsForm, write: changeRequest,
 		},
 		{
-			id: "adonis", name: "AdonisJS 6.21.0, auth 9.6.0", command: script("node/adonis.js"),
+			id: "adonis", name: "AdonisJS 7.5.2, auth 10.1.1", command: script("node/adonis.js"),
 			sharedConnection: true, write: changeRequest,
 		},
 		{

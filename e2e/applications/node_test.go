@@ -33,9 +33,14 @@ func nodeClients() []client {
 			breaksOverRedis: redisAcceptsStaleWrites(),
 		},
 		{
-			name: "@fastify/session 11.2.2, fastify-session-redis-store 7.1.2, ioredis 6.2.0",
+			name: "@fastify/session 11.1.3, fastify-session-redis-store 7.1.2, ioredis 6.2.0",
 			dir:  "node/fastify", command: node,
+			advice:          "@fastify/session 11.1: later ones [need more of the store](#faults-of-libraries)",
 			breaksOverRedis: redisAcceptsStaleWrites(),
+		},
+		{
+			name: "@fastify/session 11.2.2, own store, ioredis 6.2.0", dir: "node/fastify-script", command: node,
+			advice: "a store with [`compareAndSet`](../e2e/applications/testdata/node/fastify-script/app.js)",
 		},
 		{
 			name: "@mgcrea/fastify-session 2.4.1, @mgcrea/fastify-session-redis-store 1.0.0, ioredis 6.2.0",
