@@ -35,7 +35,7 @@ type modelTombstone struct {
 	until     int64
 	seq       uint64
 	observed  bool
-	succeeded bool // by a session of another user
+	succeeded bool // by a session of another user, after a logout
 }
 
 func (s *modelSession) isAnonymous() bool {
@@ -394,7 +394,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		return reply, revokedSession
 	}
 	m.replace(k, owner == "")
-	if end := m.endOf(k.modelAppKey); end != nil && owner != "" {
+	if end := m.endOf(k.modelAppKey); end != nil && owner != "" && (old == nil || old.isAnonymous()) {
 		end.succeeded = end.user != owner
 	}
 	s := &modelSession{

@@ -258,7 +258,9 @@ func (o *overlay) createSession(k *txKey) {
 		return
 	}
 	t.recordUsersRecognised(o.app)
-	t.updateTombstone(o.app, k.hash, func(tomb *tombstone) { tomb.recordLogin(k.owner) })
+	if wasLoggedOut := k.session == nil || k.session.owner == ""; wasLoggedOut {
+		t.updateTombstone(o.app, k.hash, func(tomb *tombstone) { tomb.recordLogin(k.owner) })
+	}
 	if t.takeRecentRevocation(o.app, k.owner) {
 		t.countIncident(o.app, session.IncidentLoginAfterRevoke, "", 1)
 		t.sessions.ReportLoginAfterRevoke(ref)

@@ -25,7 +25,7 @@ type tombstone struct {
 	// countAnonymousSessionSave)
 	reads      uint8
 	pairsReads bool
-	superseded bool // another user has logged in under the key
+	superseded bool // another user has logged in under the key after a logout
 }
 
 type (
@@ -150,8 +150,9 @@ func (t *tombstone) countAnonymousSessionSave() {
 	}
 }
 
-// recordLogin updates the tombstone when user logs in under its key. If the tombstone is for a different user, it takes
-// effect again, because a stale write would give the new user the old user's session.
+// recordLogin updates the tombstone when user logs in under its key, which has no user. If the tombstone is for a
+// different user, it takes effect again, because a stale write would give the new user the old user's session. A direct
+// change of user is no such login: the browser had that session anyway, and an impersonation ends by changing back.
 func (t *tombstone) recordLogin(user string) {
 	t.superseded = t.user != digestUser([]byte(user))
 	t.pairsReads = false
