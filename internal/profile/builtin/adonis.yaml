@@ -7,3 +7,4 @@ user: [message.auth_web]
 login_changes_id: true
 caveats:
   - A remember-me cookie logs a revoked user in again; also delete the user's rows in remember_me_tokens.
+  - With the store option encrypt, users cannot be recognised; turn it off and use encryption at rest.
