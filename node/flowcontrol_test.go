@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -125,18 +126,23 @@ func TestFlowControl_UnreadyFollowerIsNotWaitedFor(t *testing.T) {
 	awaitWrite(t, "the second write", c.startExpensiveDeletion(t.Context(), shop))
 }
 
-func TestFlowControl_ExpensiveWritesLetSlowUnreadyFollowerCatchUp(t *testing.T) {
+// The follower applies fewer entries than the log gains. Only the work that the leader reports shows that its lag grows
+// by both measures.
+func TestFlowControl_ExpensiveWritesWaitForUnreadyFollowerUnlessLagGrows(t *testing.T) {
 	t.Parallel()
 	c := startStuckFollowerCluster(t)
 	shop, other := c.createApplication(t, "shop"), c.application(t)(c.lead)
 	defer c.stopApply()()
 	execOnSession(t, other, "incr n")
 	c.clocks[c.follower].advance(2 * flowControlTimeout)
-
-	testutil.Eventually(t, "a write that waits for the follower", func() bool {
+	advanceFollower := func() {
 		execOnSession(t, other, "incr n")
 		c.applyOnce()
 		c.clocks[c.follower].advance(500 * time.Millisecond)
+	}
+
+	testutil.Eventually(t, "a write that waits for the follower", func() bool {
+		advanceFollower()
 		select {
 		case <-c.startExpensiveDeletion(t.Context(), shop):
 			return false
@@ -144,6 +150,15 @@ func TestFlowControl_ExpensiveWritesLetSlowUnreadyFollowerCatchUp(t *testing.T) 
 			return true
 		}
 	})
+
+	const stepsInThreeTrials = 30 // see raftlog.catchUpTrial
+	var latest session.Key
+	for i := range stepsInThreeTrials {
+		advanceFollower()
+		latest = c.createApplication(t, fmt.Sprint("shop", i)) // the earlier ones may still be held
+		awaitWrite(t, "an application's first write", c.startExpensiveDeletion(t.Context(), latest))
+	}
+	awaitWrite(t, "a write after the lag has grown", c.startExpensiveDeletion(t.Context(), latest))
 }
 
 func TestReady_ReturnsOnlyOnceFollowerHasCaughtUp(t *testing.T) {
