@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -88,13 +87,6 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 		s.markIfDamaged(newest.id, errors.New("its metadata is missing or unreadable"))
 	}
 	return list, err
-}
-
-// Open implements raft.SnapshotStore.
-func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, source, err := s.SnapshotStore.Open(id)
-	s.markIfDamaged(id, err)
-	return meta, source, err
 }
 
 // markIfDamaged requests a new snapshot if reading the newest one has failed with readErr.

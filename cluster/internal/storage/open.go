@@ -34,9 +34,6 @@ const (
 	// initialMmapBytes is the address space reserved for raft.db at start. Reads block whenever the file outgrows the
 	// mapping.
 	initialMmapBytes = 256 << 20
-	// deleteBatch is how many entries compaction deletes from bolt per transaction, about 4 ms. Appends wait for it;
-	// deleting half a million entries at once blocked them for 0.85 s.
-	deleteBatch = 2048
 )
 
 // Errors of Open. Test with errors.Is.
@@ -51,7 +48,6 @@ var (
 type backendStores struct {
 	log    raft.LogStore
 	stable raft.StableStore
-	batch  uint64
 	close  []io.Closer
 }
 
@@ -68,7 +64,7 @@ func openBackendStores(cfg Config) (_ *backendStores, err error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &backendStores{log: bolt, stable: bolt, batch: deleteBatch, close: []io.Closer{bolt}}
+	b := &backendStores{log: bolt, stable: bolt, close: []io.Closer{bolt}}
 	defer func() {
 		if err != nil {
 			_ = b.Close()
@@ -88,7 +84,7 @@ func openBackendStores(cfg Config) (_ *backendStores, err error) {
 	if err != nil {
 		return nil, err
 	}
-	b.log, b.batch = walLog{log}, 0
+	b.log = walLog{log}
 	b.close = append([]io.Closer{log}, b.close...)
 	return b, nil
 }

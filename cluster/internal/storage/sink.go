@@ -132,7 +132,7 @@ func (s *snapshotSink) discard() error {
 	path := filepath.Join(s.store.dir, s.ID())
 	// A Close can fail after its rename. If a crash then left half of the directory, it would count as damage.
 	_ = os.Rename(path, path+tmpSuffix)
-	if err := os.RemoveAll(path + tmpSuffix); err != nil {
+	if err := removeSnapshotDir(path+tmpSuffix, s.store.hasReaders); err != nil {
 		return fmt.Errorf("remove unfinished snapshot: %w", err)
 	}
 	return nil

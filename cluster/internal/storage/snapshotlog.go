@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -27,7 +28,7 @@ type logPosition struct{ index, term uint64 }
 // goroutine.
 type snapshotConsistentLog struct {
 	raft.LogStore
-	batch uint64 // entries deleted per compaction step, to limit append latency; 0 = no limit
+	deletesInSteps bool // from the head, because appends wait meanwhile; see deletionSteps
 
 	mu     sync.RWMutex
 	newest logPosition
@@ -96,16 +97,18 @@ func (l *snapshotConsistentLog) DeleteRange(first, last uint64) error {
 }
 
 func (l *snapshotConsistentLog) delete(first, last uint64) error {
-	for {
-		done, err := l.deletePartOfRange(first, last)
+	for steps := newDeletionSteps(); ; {
+		start := time.Now()
+		done, err := l.deletePartOfRange(first, last, steps.entries)
 		if done || err != nil {
 			return err
 		}
+		steps.observe(time.Since(start))
 	}
 }
 
-// deletePartOfRange deletes the oldest entries of a range at the head of the log, or all of a range at its tail.
-func (l *snapshotConsistentLog) deletePartOfRange(first, last uint64) (done bool, err error) {
+// deletePartOfRange deletes the oldest step entries of a range at the head of the log, or all of a range at its tail.
+func (l *snapshotConsistentLog) deletePartOfRange(first, last, step uint64) (done bool, err error) {
 	l.deleting.Lock()
 	defer l.deleting.Unlock()
 	head, tail, err := logBounds(l.LogStore)
@@ -124,8 +127,8 @@ func (l *snapshotConsistentLog) deletePartOfRange(first, last uint64) (done bool
 			head,
 			tail,
 		)
-	case first == head && l.batch > 0 && last-first >= l.batch:
-		return false, l.LogStore.DeleteRange(first, first+l.batch-1)
+	case first == head && l.deletesInSteps && last-first >= step:
+		return false, l.LogStore.DeleteRange(first, first+step-1)
 	}
 	return true, l.LogStore.DeleteRange(first, last)
 }

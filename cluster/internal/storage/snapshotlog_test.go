@@ -188,13 +188,13 @@ func TestSnapshotLog_CompactsInSteps(t *testing.T) {
 		cfg.Faults = disk
 		s := open(t, cfg)
 		defer closeStore(t, s)
-		store(t, s, entries(1, 10_000, 1))
+		store(t, s, entries(1, 300, 1))
 		before := disk.count()
-		if err := s.LogStore().DeleteRange(1, 9_000); err != nil {
+		if err := s.LogStore().DeleteRange(1, 200); err != nil {
 			t.Fatal(err)
 		}
-		wantBounds(t, s, 9_001, 10_000)
-		want := map[string]int{storage.LogStoreBoltDB: 5, storage.LogStoreWAL: 1}[kind]
+		wantBounds(t, s, 201, 300)
+		want := map[string]int{storage.LogStoreBoltDB: 3, storage.LogStoreWAL: 1}[kind] // 64, 128 and the rest
 		if got := disk.count() - before; got != want {
 			t.Errorf("%d writes, want %d", got, want)
 		}

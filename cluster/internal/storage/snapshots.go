@@ -3,12 +3,14 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -45,6 +47,8 @@ type snapshotStore struct {
 	newest   snapshotName // zero if there is none
 
 	finishing sync.Mutex // serializes the completion of snapshots
+
+	readers atomic.Int64 // of any snapshot, from before Open until Close
 
 	mu      sync.Mutex
 	writing map[string]bool // ids of the snapshots that are being written
@@ -137,11 +141,38 @@ func (s *snapshotStore) removeOlderSnapshots(retain int) {
 func (s *snapshotStore) remove(names []snapshotName) error {
 	var errs []error
 	for _, name := range names {
-		if err := os.RemoveAll(filepath.Join(s.dir, name.id)); err != nil {
+		if err := removeSnapshotDir(filepath.Join(s.dir, name.id), s.hasReaders); err != nil {
 			errs = append(errs, fmt.Errorf("remove snapshot: %w", err))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func (s *snapshotStore) hasReaders() bool { return s.readers.Load() > 0 }
+
+// Open implements raft.SnapshotStore. The snapshot stays readable after its removal.
+func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.readers.Add(1)
+	release := sync.OnceFunc(func() { s.readers.Add(-1) })
+	meta, source, err := s.SnapshotStore.Open(id)
+	if err != nil {
+		release()
+		s.markIfDamaged(id, err)
+		return nil, nil, err
+	}
+	return meta, snapshotReader{source, release}, nil
+}
+
+// snapshotReader is an open snapshot.
+type snapshotReader struct {
+	io.ReadCloser
+	release func()
+}
+
+// Close implements io.Closer.
+func (r snapshotReader) Close() error {
+	defer r.release()
+	return r.ReadCloser.Close()
 }
 
 // Create implements raft.SnapshotStore. On a nearly full disk, it first removes all snapshots but the newest.

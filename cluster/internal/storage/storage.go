@@ -70,7 +70,7 @@ func newStorageFromBackends(cfg Config, stores *backendStores) (*Storage, error)
 	s.trigger = newSnapshotTrigger(cfg, s.space)
 	s.stats = &statsRecorder{trigger: s.trigger}
 	watched := &watchdogLogStore{LogStore: encryptedLog{stores.log, cfg.Keys}, watchdog: s.watchdog, stats: s.stats}
-	s.log = &snapshotConsistentLog{LogStore: newLogCache(watched), batch: stores.batch}
+	s.log = &snapshotConsistentLog{LogStore: newLogCache(watched), deletesInSteps: cfg.LogStore == LogStoreBoltDB}
 	var err error
 	if s.stable, err = openVoteStore(&watchdogStableStore{StableStore: stores.stable, watchdog: s.watchdog}); err != nil {
 		return nil, err
