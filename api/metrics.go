@@ -105,6 +105,10 @@ func connectionMetrics(connections *connlimit.Limiter) []prometheus.Collector {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_http_connections", Help: "Open connections of clients and proxies.",
 		}, func() float64 { return float64(connections.Stats().Open) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "hydrastore_http_max_connections",
+			Help: "Current limit of HTTP connections, which falls as data fills the node.",
+		}, func() float64 { return float64(connections.Total()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_http_connections_evicted_total",
 			Help: "Connections evicted because a connection limit was reached.",

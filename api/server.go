@@ -104,6 +104,10 @@ func (s *Server) Handler(forOperatorSocket bool) http.Handler {
 	return s.public
 }
 
+// LimitConnections lowers the maximum of the public listeners' connections below Config.MaxConnections, or raises it
+// again up to that. Connections beyond it are evicted as on a full port.
+func (s *Server) LimitConnections(total int) { s.connections.SetTotal(total) }
+
 // checkReady returns the reason why load balancers should avoid this node, or nil.
 func (s *Server) checkReady(local bool) error {
 	if s.draining.Load() {

@@ -172,6 +172,9 @@ func (n *Node) PeerSentinelAddresses() (addresses []string) {
 // first confirmation.
 func (n *Node) Staleness() (age time.Duration, known bool) { return n.log.Staleness() }
 
+// StateBytes returns the memory of the data that this node has applied, as the cluster's budget counts it.
+func (n *Node) StateBytes() int64 { return n.fsm.MemoryBytes() }
+
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
 func (n *Node) Term() uint64 { return n.log.Term() }
 

@@ -28,7 +28,7 @@ import (
 
 // Limits configures a Limiter.
 type Limits struct {
-	// Total is the maximum number of open connections. It must be at least 1.
+	// Total is the maximum number of open connections. It must be at least 1. Limiter.SetTotal can lower it.
 	Total int
 	// PerSubnet is the maximum from one subnet (IPv4 /24, IPv6 /48). 0 means Total.
 	PerSubnet int
@@ -75,6 +75,7 @@ type Limiter struct {
 	rejected atomic.Uint64
 	received atomic.Int64 // the sum of Conn.received
 	open     atomic.Int64 // changed under mu
+	total    atomic.Int64 // see Total
 
 	longTurns, shortTurns *turnPools
 	penaltyTurns          *turnPools
@@ -113,6 +114,7 @@ func New(limits Limits) *Limiter {
 		penaltyTurns: newTurnPools(fairqueue.TurnsConfig{PerSlice: penaltyTurnsPerSlice}),
 		signingSlots: newSigningSlots(), forwardedSlots: newForwardedSlots(), forwarded: newForwardedRequests(),
 	}
+	lim.total.Store(int64(limits.Total))
 	lim.abandoned.clientOf = func(subnet netip.Addr) string { return lim.clientOf(subnetKey{subnet: subnet}) }
 	return lim
 }
@@ -284,7 +286,7 @@ func (lim *Limiter) admitLocked(c *Conn) (victim *Conn, ok bool) {
 		if victim = lim.chooseVictimLocked(subnet); victim == nil {
 			return nil, false
 		}
-	case int(lim.open.Load()) >= lim.limits.Total:
+	case int(lim.open.Load()) >= lim.Total():
 		if victim = lim.chooseVictimOnFullPortLocked(c, subnet); victim == nil {
 			return nil, false
 		}

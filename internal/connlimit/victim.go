@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// candidateDivisor makes the longest-idle sixteenth of Limits.Total the candidates for eviction.
+// candidateDivisor makes the longest-idle sixteenth of Limiter.Total the candidates for eviction.
 const candidateDivisor = 16
 
-func (lim *Limiter) maxCandidates() int { return max(1, lim.limits.Total/candidateDivisor) }
+func (lim *Limiter) maxCandidates() int { return max(1, lim.Total()/candidateDivisor) }
 
 // chooseVictimLocked returns the first candidate with the highest occupancy, so that a flood displaces its
 // own before the idle ones of other clients. It returns nil if all are in use or new.
@@ -39,13 +39,13 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 	return idle && now.Sub(c.added) >= lim.limits.MinAge
 }
 
-// directDivisor keeps an eighth of Limits.Total for direct clients, such as probes. One client of a trusted proxy can
+// directDivisor keeps an eighth of Limiter.Total for direct clients, such as probes. One client of a trusted proxy can
 // make it open any number of connections.
 const directDivisor = 8
 
 // chooseVictimOnFullPortLocked makes room for a new connection from subnet, or returns nil.
 func (lim *Limiter) chooseVictimOnFullPortLocked(c *Conn, subnet *list.List) *Conn {
-	total := lim.limits.Total
+	total := lim.Total()
 	if victim := lim.forwarded.victim(total); victim != nil {
 		return victim
 	}
@@ -98,7 +98,7 @@ func (lim *Limiter) chooseUnprotectedVictimLocked(client occupancy) *Conn {
 // chooseIdleVictimLocked prefers the subnets without a recent valid key while they have most of the port. Beside a
 // flood of new connections, the longest-idle ones can all belong to a service's pool.
 func (lim *Limiter) chooseIdleVictimLocked() *Conn {
-	if lim.allocations.total > lim.limits.Total/2 {
+	if lim.allocations.total > lim.Total()/2 {
 		hasNoKey := func(c *Conn) bool { return c.allocation.IsValid() }
 		if victim := lim.chooseVictimAmongLocked(&lim.all, hasNoKey); victim != nil {
 			return victim
@@ -110,7 +110,7 @@ func (lim *Limiter) chooseIdleVictimLocked() *Conn {
 // findDominantRequestLocked returns the one among the oldest requests with the highest occupancy. It returns nil if
 // that is small, or if requests take at most half of the port.
 func (lim *Limiter) findDominantRequestLocked() (oldest *Conn) {
-	if lim.requests <= lim.limits.Total/2 {
+	if lim.requests <= lim.Total()/2 {
 		return nil
 	}
 	var most occupancy

@@ -56,7 +56,7 @@ type Server struct {
 	serving  sync.WaitGroup
 	shutdown sync.Once
 	stopped  error
-	unwatch  context.CancelFunc // stops warnOnPolicyDrift, sockets and the work of providers
+	unwatch  context.CancelFunc // stops the watchers of policies and memory, and the work of providers
 
 	providers   *idp.Providers
 	revalidated chan struct{} // closed when providers.Run has returned
@@ -192,6 +192,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		s.providers.Run(watching, s.node)
 	})
 	s.serving.Go(func() { s.sockets.Run(watching) })
+	s.serving.Go(func() { s.adjustHTTPConnectionLimit(watching) })
 	s.serving.Go(func() { s.warnOnPolicyDrift(watching, o.Config.ConfiguredPolicies()) })
 	warnIfStorageUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
