@@ -92,6 +92,7 @@ func pressureCases() []pressureCase {
 			prepare: unreadResponses,
 		},
 		{name: "proxied-headers", connections: 13_000, noControl: true, behindProxy: true, prepare: proxiedHeaders},
+		{name: "full-node-requests", connections: 4000, noControl: true, prepare: waitingRequestsAtFullNode},
 		{name: "mixed-requests", connections: 9000, noControl: true, prepare: mixedRequests},
 		{name: "all-callers", connections: 9000, noControl: true, prepare: allCallers},
 		{name: "all-callers-large-heap", connections: 9000, noControl: true, prepare: allCallersAfter(fillLargeSets)},
