@@ -149,7 +149,7 @@ func otherStacks() []loginStack {
 			backend: script("node/provider.js"), sharedConnection: true, login: "GET /oauth2/authorization/idp",
 		},
 		{id: "sa-token", name: "Sa-Token 1.45.0", command: script("sa-token/SaToken.java"), readOnly: true},
-		{id: "shiro", name: "Shiro 1.13.0, shiro-redis 3.3.1", command: script("shiro/Shiro.java")},
+		{id: "shiro", name: "Shiro 3.0.2, shiro-redis 3.3.1", command: script("shiro/Shiro.java")},
 		{
 			id: "express", name: "Express 5.3.0, Passport 0.7.0", command: shared(node, "node/express"), inCI: true,
 			sharedConnection: true, write: changeRequest,
@@ -167,7 +167,7 @@ func otherStacks() []loginStack {
 			sharedConnection: true, write: changeRequest,
 		},
 		{
-			id: "better-auth", name: "better-auth 1.7.32", command: shared(node, "node/better-auth"), inCI: true,
+			id: "better-auth", name: "better-auth 1.7.33", command: shared(node, "node/better-auth"), inCI: true,
 			sharedConnection: true, header: http.Header{"Origin": {"http://shop.example"}},
 			login:  `POST /api/auth/sign-in/email {"email":"ann@example.com","password":"correct-horse"}`,
 			logout: "POST /api/auth/sign-out {}", write: `POST /api/auth/update-user {"name":"Ann"}`,

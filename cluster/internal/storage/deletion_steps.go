@@ -6,7 +6,7 @@ import (
 )
 
 // Appends wait while bbolt deletes entries. It reads a page for each large one, and old entries may have left the page
-// cache. So a step of 2,048 takes 4 ms at best, but 0.1 s or more from a local SSD. The steps therefore follow the clock.
+// cache. So a step of 2,048 takes 4 ms at best, but about 0.1 s from a local SSD. The steps therefore follow the clock.
 const (
 	// minStepEntries is the most that the leader appends at once, so that compaction keeps ahead of the appends.
 	minStepEntries = 64
