@@ -4,7 +4,7 @@ package connlimit
 func (lim *Limiter) Total() int { return int(lim.total.Load()) }
 
 // SetTotal changes the maximum of open connections to total, which it clamps to between 1 and Limits.Total. It evicts
-// the surplus as a full port does. Connections that are protected from that stay, and count towards the new maximum.
+// the surplus as a full port does. Connections that a full port would keep stay, and count towards the new maximum.
 // A Limiter with a Backlog or with pinned connections must keep its total.
 func (lim *Limiter) SetTotal(total int) {
 	lim.total.Store(int64(min(max(total, 1), lim.limits.Total)))
@@ -20,10 +20,7 @@ func (lim *Limiter) removeSurplus() *Conn {
 	if int(lim.open.Load()) <= lim.Total() {
 		return nil
 	}
-	victim := lim.forwarded.victim(lim.Total())
-	if victim == nil {
-		victim = lim.chooseUnprotectedVictimLocked(occupancy{})
-	}
+	victim := lim.chooseSurplusVictimLocked()
 	if victim != nil {
 		lim.removeLocked(victim)
 	}

@@ -1,6 +1,7 @@
 package connlimit_test
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -39,5 +40,23 @@ func TestSetTotal_TakesRequestsOfLargestClientFirst(t *testing.T) {
 	p.wantClosed()
 	if got := p.set.Stats().Open; got != lowered {
 		t.Errorf("%d connections are open, want %d", got, lowered)
+	}
+}
+
+func TestSetTotal_ProxiesLeaveEighthToDirectClients(t *testing.T) {
+	t.Parallel()
+	const lowered, proxy = 16, "192.0.2.1"
+	isProxy := func(address netip.Addr) bool { return address.String() == proxy }
+	for _, isInUse := range []bool{false, true} {
+		p := newPort(t, connlimit.Limits{Total: 2 * lowered, Trusted: isProxy})
+		p.connect("probe", "198.51.100.1")
+		for range lowered + 8 {
+			p.set.Add(&fakeConn{from: proxy}).SetInUse(isInUse)
+		}
+		p.set.SetTotal(lowered)
+		p.wantClosed()
+		if got := p.set.Stats().Open; !isInUse && got != lowered {
+			t.Errorf("%d connections are open, want %d", got, lowered)
+		}
 	}
 }

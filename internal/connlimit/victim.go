@@ -43,17 +43,34 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 // make it open any number of connections.
 const directDivisor = 8
 
+// leavesTooFewDirect reports whether so many connections of proxies exceed their part of the port.
+func (lim *Limiter) leavesTooFewDirect(proxies int) bool {
+	total := lim.Total()
+	reserve := total / directDivisor
+	return reserve > 0 && proxies > total-reserve
+}
+
+// chooseSurplusVictimLocked is chooseVictimOnFullPortLocked without a new connection.
+func (lim *Limiter) chooseSurplusVictimLocked() *Conn {
+	if victim := lim.forwarded.victim(lim.Total()); victim != nil {
+		return victim
+	}
+	if lim.leavesTooFewDirect(lim.proxies.total) {
+		return lim.chooseProxyVictimLocked()
+	}
+	return lim.chooseUnprotectedVictimLocked(occupancy{})
+}
+
 // chooseVictimOnFullPortLocked makes room for a new connection from subnet, or returns nil.
 func (lim *Limiter) chooseVictimOnFullPortLocked(c *Conn, subnet *list.List) *Conn {
-	total := lim.Total()
-	if victim := lim.forwarded.victim(total); victim != nil {
+	if victim := lim.forwarded.victim(lim.Total()); victim != nil {
 		return victim
 	}
 	proxies := lim.proxies.total
 	if c.isProxy() {
 		proxies++
 	}
-	if reserve := total / directDivisor; reserve > 0 && proxies > total-reserve {
+	if lim.leavesTooFewDirect(proxies) {
 		if victim := lim.chooseProxyVictimLocked(); victim != nil {
 			return victim
 		}
