@@ -7,8 +7,8 @@ import (
 )
 
 // freeStepBytes is how much of a removed snapshot is freed at once. The file system holds up the log's syncs while it
-// frees a file: for 80 ms per 512 MiB on ext4 with discard, and for 6 ms in such steps. RocksDB does the same with
-// bytes_max_delete_chunk.
+// frees a file: for 130 ms per 512 MiB on ext4 with discard, and for 15 ms in such steps (the medians of
+// BenchmarkAppendsDuringSnapshotRemoval). RocksDB does the same with bytes_max_delete_chunk.
 const freeStepBytes = 16 << 20
 
 // removeSnapshotDir removes the directory of a snapshot. It frees the data in steps, unless hasReaders then reports
