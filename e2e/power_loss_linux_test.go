@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	mathrand "math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -151,6 +152,9 @@ func testPowerLoss(t *testing.T, store string) {
 	}
 	c.bootstrap(3)
 	admin, down := c.admin(), newOutages(3)
+	// The default quota would evict sessions of startLargeLogins, which would look like a loss.
+	quota := fields{"max_user_bytes": 64 << 20}
+	c.must(0, http.StatusOK, request{method: http.MethodPatch, path: "/v1/limits", key: admin, body: quota})
 	l := startLoad(t, loadOptions{
 		service: c.service(admin), targets: c.apis(), clients: 12, pause: 20 * time.Millisecond, down: down,
 	})
