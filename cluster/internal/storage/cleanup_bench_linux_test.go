@@ -28,7 +28,7 @@ func BenchmarkAppendsDuringCompaction(b *testing.B) {
 			for _, log := range logs {
 				log.Data = make([]byte, entryBytes)
 			}
-			failOn(b, s.LogStore().StoreLogs(logs))
+			noError(b, s.LogStore().StoreLogs(logs))
 		}
 		evictFromPageCache(b, filepath.Join(dir, "raft.db"))
 		measureAppendsDuring(b, s.LogStore(), func() error { return s.LogStore().DeleteRange(1, last-1) })
@@ -39,8 +39,8 @@ func BenchmarkAppendsDuringCompaction(b *testing.B) {
 func BenchmarkAppendsDuringSnapshotRemoval(b *testing.B) {
 	for b.Loop() {
 		s, _ := openForCleanup(b)
-		failOn(b, s.LogStore().StoreLogs(entries(1, 2, 1)))
-		failOn(b, writeSnapshot(s, 1, cleanupBytes))
+		noError(b, s.LogStore().StoreLogs(entries(1, 2, 1)))
+		noError(b, writeSnapshot(s, 1, cleanupBytes))
 		measureAppendsDuring(b, s.LogStore(), func() error { return writeSnapshot(s, 2, 0) })
 	}
 }
@@ -48,8 +48,8 @@ func BenchmarkAppendsDuringSnapshotRemoval(b *testing.B) {
 func openForCleanup(b *testing.B) (_ *storage.Storage, dir string) {
 	dir = b.TempDir()
 	s, err := storage.Open(storage.Config{Dir: dir, SnapshotRetain: 1, Fatal: func(err error) { b.Error(err) }})
-	failOn(b, err)
-	b.Cleanup(func() { failOn(b, s.Close()) })
+	noError(b, err)
+	b.Cleanup(func() { noError(b, s.Close()) })
 	return s, dir
 }
 
@@ -70,9 +70,9 @@ func writeSnapshot(s *storage.Storage, index uint64, bytes int) error {
 
 func evictFromPageCache(b *testing.B, path string) {
 	file, err := os.Open(path)
-	failOn(b, err)
+	noError(b, err)
 	defer file.Close()
-	failOn(b, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
+	noError(b, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
 }
 
 // measureAppendsDuring appends small entries during cleanup, and for a second afterwards, in which the file system may
@@ -88,7 +88,7 @@ func measureAppendsDuring(b *testing.B, log raft.LogStore, cleanup func() error)
 		time.AfterFunc(time.Second, func() { close(done) })
 	}()
 	last, err := log.LastIndex()
-	failOn(b, err)
+	noError(b, err)
 	var latencies []time.Duration
 	for index := last + 1; ; index++ {
 		select {
@@ -98,14 +98,7 @@ func measureAppendsDuring(b *testing.B, log raft.LogStore, cleanup func() error)
 		case <-time.After(time.Millisecond):
 		}
 		start := time.Now()
-		failOn(b, log.StoreLogs(entries(index, index, 1)))
+		noError(b, log.StoreLogs(entries(index, index, 1)))
 		latencies = append(latencies, time.Since(start))
-	}
-}
-
-func failOn(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
