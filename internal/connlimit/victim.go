@@ -43,8 +43,8 @@ func (c *Conn) isEvictableLocked(now time.Time) bool {
 // make it open any number of connections.
 const directDivisor = 8
 
-// leavesTooFewDirect reports whether so many connections of proxies exceed their part of the port.
-func (lim *Limiter) leavesTooFewDirect(proxies int) bool {
+// exceedsProxyShare reports whether that many connections of proxies leave too few for direct clients.
+func (lim *Limiter) exceedsProxyShare(proxies int) bool {
 	total := lim.Total()
 	reserve := total / directDivisor
 	return reserve > 0 && proxies > total-reserve
@@ -55,7 +55,7 @@ func (lim *Limiter) chooseSurplusVictimLocked() *Conn {
 	if victim := lim.forwarded.victim(lim.Total()); victim != nil {
 		return victim
 	}
-	if lim.leavesTooFewDirect(lim.proxies.total) {
+	if lim.exceedsProxyShare(lim.proxies.total) {
 		return lim.chooseProxyVictimLocked()
 	}
 	return lim.chooseUnprotectedVictimLocked(occupancy{})
@@ -70,7 +70,7 @@ func (lim *Limiter) chooseVictimOnFullPortLocked(c *Conn, subnet *list.List) *Co
 	if c.isProxy() {
 		proxies++
 	}
-	if lim.leavesTooFewDirect(proxies) {
+	if lim.exceedsProxyShare(proxies) {
 		if victim := lim.chooseProxyVictimLocked(); victim != nil {
 			return victim
 		}
