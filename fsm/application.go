@@ -49,16 +49,6 @@ func AppSettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 	return appdb.SettingsToProto(a)
 }
 
-// AppSettingsByKey returns the settings of the application that a key belongs to, or nil.
-func (m *Machine) AppSettingsByKey(key session.KeyHash) *AppSettings {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if a := applicationByKey(m, key); a != nil {
-		return a.Settings()
-	}
-	return nil
-}
-
 // AppSettings returns the settings of an application by its folded name, or nil.
 func (m *Machine) AppSettings(name string) (settings *AppSettings) {
 	withApplication(m, name, func(_ *appdb.Table, a *appdb.Application) { settings = a.Settings() })

@@ -83,6 +83,7 @@ func (m *Machine) beginEntry(index uint64, e *fsmpb.Entry) {
 			s.expireGracePeriods()
 			s.removeSessionsWithExpiredClaims()
 		}
+		m.revalidateAppKeys()
 	})
 }
 
@@ -114,6 +115,7 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 				if err := s.apply(commands[n], results[n]); err != nil {
 					results[n].Rejection = errorToRejection(err)
 				}
+				m.revalidateAppKeys()
 			}
 			m.publishSummary()
 		})

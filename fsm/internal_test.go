@@ -92,3 +92,12 @@ func (m *Machine) Counters() string {
 	}
 	return text
 }
+
+// MaxCachedAppKeys and AppKeyCacheLifetime are the bounds of the cache behind AppSettingsByKey.
+const (
+	MaxCachedAppKeys    = maxCachedAppKeys
+	AppKeyCacheLifetime = appKeyCacheLifetime
+)
+
+// IsAppKeyCached reports whether AppSettingsByKey would take no lock.
+func (m *Machine) IsAppKeyCached(key session.KeyHash) bool { return m.appKeys.get(key) != nil }

@@ -76,6 +76,7 @@ type Machine struct {
 	now              func() time.Time
 	after            func(time.Duration) <-chan time.Time
 	observers        observers
+	appKeys          appKeyCache
 	summary          atomic.Pointer[Summary]
 	clockMS          atomic.Int64 // a copy of the state's, stored under the write lock
 }

@@ -57,6 +57,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	defer m.mu.Unlock()
 	m.current = b.state
+	m.appKeys.clear()
 	m.publishSummary()
 	m.restores++
 	m.observers.listeners.NotifyGap()
@@ -67,6 +68,7 @@ func (m *Machine) lockAndDiscardState() {
 	m.mu.Lock()
 	stateOf(m).cancelSnapshots()
 	m.current = nil
+	m.appKeys.clear()
 }
 
 // CopySnapshot copies a snapshot, which it reads exactly to its end, and verifies its version and checksums.

@@ -110,8 +110,8 @@ const (
 	longPipelineBytes = 16 << 10
 )
 
-// newPipelineEncoder makes a long pipeline wait for the state's lock in a quick slot. Thousands of connections would
-// otherwise gather at the lock during an apply, and then all encode at once, ahead of the next apply.
+// newPipelineEncoder makes a long pipeline look up its key in a quick slot. If the key is not cached, thousands of
+// connections would otherwise gather at the state's lock, and then all encode at once, ahead of the next apply.
 func (c *connKeyspace) newPipelineEncoder(
 	ctx context.Context, pipeline []contract.Transaction,
 ) (commandEncoder, error) {
