@@ -49,7 +49,7 @@ type pressureRow struct {
 	Unknown        int64          `json:"unknown"`               // of those
 	Elections      int64          `json:"elections"`             // from the first connection to the end; 0 for Redis
 	Bystanders     bystanderStats `json:"bystanders"`
-	Idle           bystanderStats `json:"bystanders_idle"` // before the first case
+	Idle           bystanderStats `json:"bystanders_idle"` // without the caller, on equally fast servers
 	PeakMemory     int64          `json:"peak_memory_bytes"`
 	MemoryMiB      int            `json:"memory_limit_mib"` // of Hydrastore
 	Steal          float64        `json:"steal_percent"`    // see stealDuring
@@ -163,6 +163,11 @@ func (o pressureOptions) measureCase(
 	newCaller, err := c.prepare(ctx, p)
 	if err != nil {
 		return fmt.Errorf("prepare: %w", err)
+	}
+	if c.degradesServers() {
+		if row.Idle, err = b.run(3 * o.period); err != nil {
+			return err
+		}
 	}
 	if c.multiple > 0 {
 		if row.Capacity, err = o.measureCapacity(ctx, newCaller); err != nil {

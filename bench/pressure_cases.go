@@ -28,10 +28,17 @@ type pressureCase struct {
 	linkMbps    int  // see testbed.linkMbps
 	behindProxy bool // the nodes trust 127.0.0.1 as a proxy, from which the bystanders connect, too
 	withSockets bool // the peak memory is that of peakWithSockets
+	throttles   bool // prepare calls throttleFollower
 	prepare     func(context.Context, *target) (callerFactory, error)
 
 	rtt, distantRTT time.Duration // see testbed
 	distantMbps     int           // likewise
+}
+
+// degradesServers reports whether the case slows the bystanders down even without its caller.
+func (c pressureCase) degradesServers() bool {
+	hasRelay := c.linkMbps > 0 || c.distantMbps > 0 || c.rtt > 0 || c.distantRTT > 0
+	return hasRelay || c.throttles
 }
 
 // callerFactory returns the nth caller of a case, not yet connected.
@@ -69,7 +76,7 @@ func pressureCases() []pressureCase {
 		{name: "blocked-pops", connections: 9000, prepare: blockedPops},
 		{name: "abandoned-commands", connections: 1000, prepare: abandonedCommands},
 		{name: "watches-many-keys", connections: 11_000, prepare: watchesWithManyKeys},
-		{name: "slow-follower", connections: 12, noControl: true, prepare: slowFollower},
+		{name: "slow-follower", connections: 12, noControl: true, throttles: true, prepare: slowFollower},
 		{name: "distant-follower", connections: 4, noControl: true, distantRTT: 150 * time.Millisecond, prepare: tinyWrites},
 		{
 			name: "distant-follower-values", connections: 12, noControl: true, distantRTT: 150 * time.Millisecond,
@@ -77,7 +84,7 @@ func pressureCases() []pressureCase {
 		},
 		{name: "distant-nodes", connections: 900, noControl: true, rtt: 200 * time.Millisecond, prepare: fullEntries},
 		{name: "busy-follower", connections: overloadConnections, noControl: true, prepare: busyFollower},
-		{name: "timestamp-saves", connections: 12, noControl: true, prepare: timestampSaves},
+		{name: "timestamp-saves", connections: 12, noControl: true, throttles: true, prepare: timestampSaves},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
 		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
 		{name: "nested-logins", connections: overloadConnections, noControl: true, prepare: nestedLogins},
