@@ -107,7 +107,7 @@ func connectionMetrics(connections *connlimit.Limiter) []prometheus.Collector {
 		}, func() float64 { return float64(connections.Stats().Open) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_http_max_connections",
-			Help: "Current limit of HTTP connections, which falls as data fills the node.",
+			Help: "Current limit of HTTP connections, which falls as data and Redis connections fill the node.",
 		}, func() float64 { return float64(connections.Total()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_http_connections_evicted_total",

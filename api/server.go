@@ -108,6 +108,9 @@ func (s *Server) Handler(forOperatorSocket bool) http.Handler {
 // again up to that. Connections beyond it are evicted as on a full port.
 func (s *Server) LimitConnections(total int) { s.connections.SetTotal(total) }
 
+// OpenConnections returns the number of the public listeners' connections.
+func (s *Server) OpenConnections() int { return s.connections.Stats().Open }
+
 // checkReady returns the reason why load balancers should avoid this node, or nil.
 func (s *Server) checkReady(local bool) error {
 	if s.draining.Load() {

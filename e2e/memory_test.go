@@ -12,11 +12,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,15 +36,9 @@ const (
 // A node with 768 MiB serves logins and checks while unauthenticated clients send 1,150 login requests that never
 // finish. The test reads the peak memory (VmHWM) instead of enforcing a limit, so that a failure shows the excess.
 func TestMemory_UnfinishedBodies(t *testing.T) {
-	testutil.RequireIntegration(t)
+	requireMeasurableMemory(t)
 	t.Parallel()
-	if runtime.GOOS != "linux" {
-		t.Skip("the peak of a process's memory is read from Linux's /proc")
-	}
-	if testutil.RaceBinary() {
-		t.Skip("the race detector multiplies the memory use that this test checks")
-	}
-	s, client := startWithTLS(t)
+	s, client := startWithTLS(t, func(*server, fields) {})
 	stop := make(chan struct{})
 	var attackers sync.WaitGroup
 	defer attackers.Wait()
@@ -59,8 +55,80 @@ func TestMemory_UnfinishedBodies(t *testing.T) {
 	}
 }
 
-// startWithTLS starts one node with TLS, and returns a client that trusts it.
-func startWithTLS(t *testing.T) (*server, *http.Client) {
+// Unauthenticated clients fill the Redis and Sentinel ports of the smallest node with TLS handshakes that never finish.
+func TestMemory_UnfinishedHandshakes(t *testing.T) {
+	requireMeasurableMemory(t)
+	t.Parallel()
+	const limitMiB, connsPerPort = 256, 1000
+	sentinel := testutil.ReserveAddress(t)
+	s, client := startWithTLS(t, func(s *server, settings fields) {
+		settings["limits"].(fields)["memory"] = fmt.Sprint(limitMiB, "MiB")
+		settings["protocols"] = fields{"redis": fields{"listen": s.redis}, "sentinel": fields{"listen": sentinel}}
+	})
+	hello := largeClientHello(t)
+	for _, address := range []string{sentinel, s.redis} {
+		answered := 0
+		for range connsPerPort {
+			if beginHandshake(t, address, hello) {
+				answered++
+			}
+		}
+		if answered < connsPerPort/2 {
+			t.Fatalf("%s has answered only %d of %d handshakes", address, answered, connsPerPort)
+		}
+	}
+	serveMeanwhile(t, client, s.api)
+	peakMiB := peakMemory(t, s.cmd.Process.Pid) >> 20
+	t.Logf("peak memory %d MiB", peakMiB)
+	if peakMiB > limitMiB {
+		t.Errorf("the node has had %d MiB of memory, more than %d", peakMiB, limitMiB)
+	}
+}
+
+// largeClientHello returns the first record of a client that offers 10 kB of short ALPN names.
+func largeClientHello(t *testing.T) []byte {
+	t.Helper()
+	client, server := net.Pipe()
+	defer server.Close()
+	config := &tls.Config{ServerName: "localhost", NextProtos: slices.Repeat([]string{"x"}, 5000)}
+	go func() { _ = tls.Client(client, config).Handshake() }() // it fails when the pipe closes
+	record := make([]byte, 16<<10)
+	n, err := server.Read(record)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return record[:n]
+}
+
+// beginHandshake reports whether the server has begun to reply. The connection stays open until the test ends.
+func beginHandshake(t *testing.T, address string, hello []byte) bool {
+	t.Helper()
+	const handshakeRecord = 22 // RFC 8446, section 5.1
+	conn, err := net.DialTimeout("tcp", address, waitTimeout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
+	_, _ = conn.Write(hello) // the read fails, too
+	var contentType [1]byte
+	_, err = conn.Read(contentType[:])
+	return err == nil && contentType[0] == handshakeRecord
+}
+
+func requireMeasurableMemory(t *testing.T) {
+	t.Helper()
+	testutil.RequireIntegration(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("the peak of a process's memory is read from Linux's /proc")
+	}
+	if testutil.RaceBinary() {
+		t.Skip("the race detector multiplies the memory use that this test checks")
+	}
+}
+
+// startWithTLS starts one node with TLS, and returns a client that trusts it. change edits its configuration.
+func startWithTLS(t *testing.T, change func(*server, fields)) (*server, *http.Client) {
 	t.Helper()
 	certSource := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
 	t.Cleanup(certSource.Close)
@@ -78,8 +146,9 @@ func startWithTLS(t *testing.T) (*server, *http.Client) {
 			t.Fatal(err)
 		}
 	}
-	c.changes = func(_ int, settings fields) {
+	c.changes = func(i int, settings fields) {
 		defaultHashing(settings)
+		change(c.nodes[i], settings)
 		settings["api"].(fields)["tls"] = fields{"cert_file": certificate, "key_file": key}
 	}
 	s := c.allocateNode()

@@ -61,6 +61,8 @@ type Config struct {
 	HeapGapBytes func() int64
 	// SocketBudget bounds the kernel's memory for the connections. Default: no such limit.
 	SocketBudget *socketbudget.Budget
+	// MemoryBudget bounds the stacks and buffers of the connections, which MaxHeldBytes omits. Default: no such limit.
+	MemoryBudget *socketbudget.HeapBudget
 
 	// Logger receives warnings and errors. Default slog.Default().
 	Logger *slog.Logger

@@ -75,7 +75,7 @@ func New(config Config, service Service) (*Server, error) {
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
 		MinAge: timeToAuthenticate, TLS: s.tls != nil, BoundOutput: true,
-		ReceiveBufferBytes: receiveBufferBytes, Buffers: s.config.SocketBudget,
+		ReceiveBufferBytes: receiveBufferBytes, Buffers: s.config.SocketBudget, Memory: s.config.MemoryBudget,
 		PaceInput: s.tls != nil, // plain input costs only its parsing, which has turns of its own
 	})
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")

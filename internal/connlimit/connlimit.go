@@ -60,6 +60,9 @@ type Limits struct {
 	ReceiveBufferBytes int
 	// Buffers tracks the connections, and can evict any of them, even a pinned one. nil means no such limit.
 	Buffers *socketbudget.Budget
+	// Memory is charged an estimate of what the process holds for each connection, and can evict any of them, too. nil
+	// means no such limit.
+	Memory *socketbudget.HeapBudget
 	// Authenticated holds the subnets whose turns are shared by principal. A server that authenticates each request adds
 	// to it. nil means a record of the Limiter's own, to which Conn.MarkAuthenticated adds.
 	Authenticated *fairqueue.AuthenticatedSubnets
@@ -163,6 +166,7 @@ type Conn struct {
 	added   time.Time
 	ctx     context.Context // canceled when the connection closes
 	cancel  context.CancelFunc
+	memory  *socketbudget.Account // nil without Limits.Memory
 
 	inUse, pinned atomic.Bool
 	established   atomic.Bool // it has been in use or pinned
@@ -175,6 +179,8 @@ type Conn struct {
 	unpaced   atomic.Int64 // bytes since its last turn; see Limits.PaceInput
 	stalledAt atomic.Int64 // when the current write counts as stalled, as a time.Duration since limiter.started; 0 = none
 	slowAt    atomic.Int64 // likewise for the current use
+
+	handshakeBytes atomic.Int64 // charged to memory until the connection is established
 
 	header   atomic.Pointer[forwardedHeader] // nil unless a proxy's current header has taken a turn
 	deadline readDeadline
@@ -215,6 +221,7 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	if lim.limits.TLS {
 		lim.recentConnections.add(key.subnet)
 	}
+	c.memory = lim.limits.Memory.Open(budgetedConn{c}) // before an eviction can close c
 	victim, ok := lim.admit(c)
 	for end := time.Now().Add(lim.limits.MinAge); !ok && time.Now().Before(end); {
 		time.Sleep(min(admitRetryDelay, time.Until(end)))
@@ -222,9 +229,11 @@ func (lim *Limiter) Add(raw net.Conn) *Conn {
 	}
 	lim.evict(victim)
 	if !ok {
+		c.memory.Close()
 		lim.reject(raw)
 		return nil
 	}
+	c.memory.Charge(connBytes)
 	return c
 }
 
@@ -388,8 +397,7 @@ func (c *Conn) SetInUse(inUse bool) {
 		return
 	}
 	if inUse {
-		c.established.Store(true)
-		c.forgetReceived()
+		c.establish()
 	} else {
 		c.endForwardedRequest()
 	}
@@ -440,15 +448,14 @@ func (c *Conn) MarkAuthenticated(principal string) {
 	c.limiter.limits.Authenticated.Add(c.key.Load().subnet, fairqueue.Principal{Name: principal})
 }
 
-// Pin exempts the connection from Limits.PerSubnet, and from eviction except by Limits.Buffers. The caller must limit
-// pinned connections itself, to fewer than Limits.Total. The connection shares its turns with the others of owner,
-// instead of its subnet's. Pin also calls MarkAuthenticated.
+// Pin exempts the connection from Limits.PerSubnet, and from eviction except by Limits.Buffers and Limits.Memory. The
+// caller must limit pinned connections itself, to fewer than Limits.Total. The connection shares its turns with the
+// others of owner, instead of its subnet's. Pin also calls MarkAuthenticated.
 func (c *Conn) Pin(owner string) {
 	c.MarkAuthenticated(owner)
 	c.flow.Store(new("owner " + owner))
 	c.pinned.Store(true)
-	c.established.Store(true)
-	c.forgetReceived()
+	c.establish()
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.limiter.delistLocked(c)
@@ -480,7 +487,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 		defer c.stalledAt.Store(0)
 	}
 	beginsResponse := c.owesResponse.Swap(false)
+	c.memory.Charge(writeBytes)
 	n, err := c.Conn.Write(p)
+	c.memory.Charge(-writeBytes)
 	if err != nil && c.limiter.limits.TLS {
 		c.hasLostRecord.Store(true)
 	}

@@ -34,6 +34,7 @@ func (c *Conn) Close() error {
 		}
 		c.cancel()
 		c.forgetReceived()
+		c.memory.Close()
 		c.closeErr = c.Conn.Close()
 	})
 	return c.closeErr

@@ -3,6 +3,7 @@ package connlimit
 // Read implements net.Conn. It enforces Limits.IdleBytes, and waits for a turn if the input needs one.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
+	c.chargeHandshake(n)
 	var closed error
 	switch {
 	case n == 0:
@@ -37,7 +38,7 @@ func (c *Conn) countReceived(bytes int64) {
 		c.forgetReceived()
 		return
 	}
-	if lim.limits.IdleBytes == 0 || total <= lim.limits.IdleBytes*int64(lim.limits.Total) {
+	if lim.limits.IdleBytes == 0 || total <= lim.limits.IdleBytes*int64(lim.Total()) {
 		return
 	}
 	lim.evict(lim.removeOldestLargeInput(c))

@@ -1,9 +1,9 @@
-// Package socketbudget bounds the memory that the kernel holds for the connections of a node's clients.
+// Package socketbudget bounds the memory of the connections of a node's clients.
 //
 // A client can fill the receive buffer of each connection that the server does not read. That memory is outside Go's
 // heap, but counts towards the limit of a container, and towards the kernel's limit for all TCP connections of the
 // machine. A Budget measures it, and evicts connections of the client that holds the most
-// (docs/adr/0201-socket-buffers.md).
+// (docs/adr/0201-socket-buffers.md). A HeapBudget does the same for the memory that connections hold in the process.
 package socketbudget
 
 import (
@@ -26,15 +26,20 @@ const (
 	// pausePerConn is the pause after a measurement, which takes about a microsecond for each connection. Measurements
 	// thus take a twentieth of a processor, unless growth ends the pauses.
 	pausePerConn = 20 * time.Microsecond
-	// growthPart ends a pause once the buffers of the machine's connections have grown by a quarter of the limit.
+	// growthPart ends a pause once the upper bound has grown by a quarter of the limit.
 	growthPart = 4
 )
 
 // Conn is a connection that a Budget tracks. It must be comparable. The Budget calls its methods on its own goroutine
 // and without a lock, possibly after Remove. They must not block.
 type Conn interface {
-	// BufferedBytes returns the memory that the kernel holds for the connection, or 0 once it has none.
+	Evictable
+	// BufferedBytes returns the memory that is held for the connection, or 0 once there is none.
 	BufferedBytes() int64
+}
+
+// Evictable is the part of a Conn that a HeapBudget needs.
+type Evictable interface {
 	// Owner names the client whose connections count together. It appears in the log.
 	Owner() string
 	// Evict closes the connection, and discards its buffers.
@@ -43,19 +48,24 @@ type Conn interface {
 
 // Budget is shared by the ports of a node. It is safe for concurrent use. Add and Remove do nothing for a nil Budget.
 type Budget struct {
-	maxBytes     func() int64
-	machineBytes func() (bytes int64, known bool)
-	logger       *slog.Logger
-	logLimit     loglimit.Limiter
-	evicted      atomic.Uint64
+	maxBytes   func() int64
+	upperBound func() (bytes int64, known bool) // of all connections together; much cheaper than a measurement
+	message    string                           // for the log
+	logger     *slog.Logger
+	logLimit   loglimit.Limiter
+	evicted    atomic.Uint64
 
 	mu    sync.Mutex
 	conns map[Conn]struct{}
 }
 
-// New returns a Budget without connections. maxBytes returns the current limit for all of them together.
+// New returns a Budget for the kernel's memory, without connections. maxBytes returns the current limit for all of them
+// together.
 func New(maxBytes func() int64, logger *slog.Logger) *Budget {
-	return &Budget{maxBytes: maxBytes, machineBytes: socket.TotalBufferedBytes, logger: logger, conns: map[Conn]struct{}{}}
+	return &Budget{
+		maxBytes: maxBytes, upperBound: socket.TotalBufferedBytes, logger: logger, conns: map[Conn]struct{}{},
+		message: "closing connections whose unread input and output take too much of the kernel's memory",
+	}
 }
 
 // Add tracks c until Remove.
@@ -86,7 +96,7 @@ func (b *Budget) Run(ctx context.Context) {
 	timer := time.NewTimer(checkInterval)
 	defer timer.Stop()
 	var pauseEnd time.Time
-	var measuredBytes int64 // of the machine, after the last call of Enforce
+	var measuredBytes int64 // the upper bound after the last call of Enforce
 	for {
 		select {
 		case <-timer.C:
@@ -94,13 +104,13 @@ func (b *Budget) Run(ctx context.Context) {
 			return
 		}
 		maxBytes := b.maxBytes()
-		machineBytes, known := b.machineBytes()
-		fits := known && machineBytes <= maxBytes
-		isPaused := time.Now().Before(pauseEnd) && machineBytes-measuredBytes <= maxBytes/growthPart
+		boundBytes, known := b.upperBound()
+		fits := known && boundBytes <= maxBytes
+		isPaused := time.Now().Before(pauseEnd) && boundBytes-measuredBytes <= maxBytes/growthPart
 		if !fits && !isPaused {
 			pause := time.Duration(b.Enforce()) * pausePerConn
 			pauseEnd = time.Now().Add(pause)
-			measuredBytes, _ = b.machineBytes()
+			measuredBytes, _ = b.upperBound()
 		}
 		timer.Reset(checkInterval)
 	}
@@ -116,8 +126,7 @@ func (b *Budget) Enforce() (measured int) {
 		return len(conns)
 	}
 	sortForEviction(holders)
-	b.logLimit.Log(b.logger, slog.LevelWarn, "evicted",
-		"closing connections whose unread input and output take too much of the kernel's memory",
+	b.logLimit.Log(b.logger, slog.LevelWarn, "evicted", b.message,
 		"client", holders[0].owner, "client_bytes", holders[0].ownerBytes, "bytes", totalBytes, "max_bytes", maxBytes)
 	for _, h := range holders {
 		if totalBytes <= maxBytes {
@@ -136,20 +145,21 @@ func (b *Budget) tracked() []Conn {
 	return slices.AppendSeq(make([]Conn, 0, len(b.conns)), maps.Keys(b.conns))
 }
 
-// holder is a connection for which the kernel holds memory.
+// holder is a connection for which memory is held.
 type holder struct {
 	conn  Conn
 	bytes int64
+	isNew bool
 
 	// Set by sortForEviction.
 	owner      string
-	ownerBytes int64 // what the owner still holds once its larger connections are evicted
+	ownerBytes int64 // what the owner still holds once the connections before this one are evicted
 }
 
 func measure(conns []Conn) (holders []holder, totalBytes int64) {
 	for _, c := range conns {
 		if bytes := c.BufferedBytes(); bytes > 0 {
-			holders = append(holders, holder{conn: c, bytes: bytes})
+			holders = append(holders, holder{conn: c, bytes: bytes, isNew: isNew(c)})
 			totalBytes += bytes
 		}
 	}
@@ -158,7 +168,7 @@ func measure(conns []Conn) (holders []holder, totalBytes int64) {
 
 // sortForEviction puts the holders into the order of Enforce.
 func sortForEviction(holders []holder) {
-	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(a.bytes, b.bytes) })
+	slices.SortFunc(holders, compareWithinOwner)
 	byOwner := map[string]int64{}
 	for i := range holders {
 		h := &holders[i]
@@ -167,4 +177,15 @@ func sortForEviction(holders []holder) {
 		h.ownerBytes = byOwner[h.owner]
 	}
 	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(b.ownerBytes, a.ownerBytes) })
+}
+
+// compareWithinOwner puts the connection first that its owner keeps longer: a new one, or else the smaller one.
+func compareWithinOwner(a, b holder) int {
+	switch {
+	case a.isNew == b.isNew:
+		return cmp.Compare(a.bytes, b.bytes)
+	case a.isNew:
+		return -1
+	}
+	return 1
 }

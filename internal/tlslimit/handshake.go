@@ -3,6 +3,7 @@ package tlslimit
 import (
 	"crypto"
 	"crypto/tls"
+	"errors"
 	"io"
 )
 
@@ -12,6 +13,21 @@ func KeyExchanges() []tls.CurveID {
 	return []tls.CurveID{
 		tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024, tls.X25519, tls.CurveP256, tls.CurveP384,
 	}
+}
+
+// maxServerNameBytes is the length of the longest DNS name (RFC 1035, section 2.3.4).
+const maxServerNameBytes = 255
+
+// ErrServerNameTooLong fails the handshake of a client whose server name cannot be a DNS name.
+var ErrServerNameTooLong = errors.New("the client sent a TLS server name of more than 255 bytes")
+
+// LimitServerName is a value for tls.Config.GetConfigForClient that keeps the configuration. crypto/tls accepts a name
+// of any length, and holds it until the connection closes.
+func LimitServerName(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if len(hello.ServerName) > maxServerNameBytes {
+		return nil, ErrServerNameTooLong
+	}
+	return nil, nil
 }
 
 // LimitSigning returns the certificate for one handshake, as a result of tls.Config.GetCertificate. If the connection

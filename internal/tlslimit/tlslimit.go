@@ -3,7 +3,8 @@
 // crypto/tls collects a handshake message of up to 256 KiB, also after the handshake, and keeps that buffer until the
 // connection closes. It has no setting for the size. No limit on requests sees these bytes, and TLS 1.3 encrypts the
 // type of a record, so they cannot be counted on the socket either. The package therefore reads the buffer's capacity
-// by reflection. Its tests fail if a Go release changes that field.
+// by reflection. It also reports the size of that buffer and of the one for records, which a client can enlarge to
+// several times the rest of its connection. Its tests fail if a Go release changes those fields.
 //
 // The cost of input depends on its number of records rather than on its size. The package counts their headers, which
 // are not encrypted, hands crypto/tls a few dozen records at a time at most, and waits for a turn in between.
@@ -26,9 +27,11 @@ const maxBufferBytes = 16 << 10
 // ErrHandshakeTooLarge fails the handshake or the next read of a client that has exceeded the limit.
 var ErrHandshakeTooLarge = errors.New("the client sent a TLS handshake message that needs more than 16 KiB")
 
-// Scheduler shares the processors between one connection and others. An error of its methods fails the handshake or the
-// read.
+// Scheduler shares the processors and the memory between one connection and others. An error of its methods fails the
+// handshake or the read.
 type Scheduler interface {
+	// ChargeMemory is called when the buffers for input have grown by that many bytes. crypto/tls never shrinks them.
+	ChargeMemory(bytes int64)
 	// AwaitInputTurn is called once eight or more records have begun since the last call, before they are decrypted.
 	AwaitInputTurn() error
 	// AcquireSigningSlot is called before a key from LimitSigning signs, and release afterwards.
@@ -40,6 +43,7 @@ func Server(raw net.Conn, config *tls.Config, scheduler Scheduler) *tls.Conn {
 	limited := &conn{Conn: raw, scheduler: scheduler}
 	secured := tls.Server(limited, config)
 	limited.handshakeBuffer = reflect.ValueOf(secured).Elem().FieldByName("hand")
+	limited.recordBuffer = reflect.ValueOf(secured).Elem().FieldByName("rawInput")
 	return secured
 }
 
@@ -47,8 +51,10 @@ func Server(raw net.Conn, config *tls.Config, scheduler Scheduler) *tls.Conn {
 type conn struct {
 	net.Conn
 	handshakeBuffer reflect.Value // a bytes.Buffer
+	recordBuffer    reflect.Value // likewise
 	scheduler       Scheduler
 
+	chargedBytes     int
 	stream           recordCounter
 	recordsSinceTurn int
 }
@@ -56,10 +62,15 @@ type conn struct {
 // NetConn returns the wrapped connection.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// Read implements net.Conn. crypto/tls calls it with the lock that guards the buffer.
+// Read implements net.Conn. crypto/tls calls it with the lock that guards the buffers.
 func (c *conn) Read(p []byte) (int, error) {
-	if c.bufferCapacity() > maxBufferBytes {
+	handshakeBytes := capacityOf(c.handshakeBuffer)
+	if handshakeBytes > maxBufferBytes {
 		return 0, ErrHandshakeTooLarge
+	}
+	if bytes := handshakeBytes + capacityOf(c.recordBuffer); bytes != c.chargedBytes {
+		c.scheduler.ChargeMemory(int64(bytes - c.chargedBytes))
+		c.chargedBytes = bytes
 	}
 	n, err := c.Conn.Read(p[:min(len(p), c.stream.payloadLeft+readAheadBytes)])
 	c.recordsSinceTurn += c.stream.count(p[:n])
@@ -73,9 +84,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// bufferCapacity returns 0 if the buffer does not have the expected form.
-func (c *conn) bufferCapacity() int {
-	buffer := reflect.Indirect(c.handshakeBuffer)
+// capacityOf returns the capacity of a bytes.Buffer, or 0 if field does not have the expected form.
+func capacityOf(field reflect.Value) int {
+	buffer := reflect.Indirect(field)
 	if buffer.Kind() != reflect.Struct || buffer.Field(0).Kind() != reflect.Slice {
 		return 0
 	}

@@ -2,6 +2,7 @@ package tlslimit_test
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -21,14 +22,22 @@ type upload struct {
 	version    uint16        // the highest; 0 = the default
 	curves     []tls.CurveID // nil = the default
 	helloBytes int           // about that many bytes of ALPN names
+	serverName string        // "" = the address of the certificate
 	writes     []int         // the sizes of its writes, which reach the socket together
 	scheduler  scheduler     // of the server
 }
 
 // scheduler is a tlslimit.Scheduler whose functions may be nil.
 type scheduler struct {
+	charge      func(bytes int64)
 	awaitTurn   func() error
 	acquireSlot func() (release func(), err error)
+}
+
+func (s scheduler) ChargeMemory(bytes int64) {
+	if s.charge != nil {
+		s.charge(bytes)
+	}
 }
 
 func (s scheduler) AwaitInputTurn() error {
@@ -93,9 +102,9 @@ func (u upload) receive(t *testing.T, w io.Writer) (int64, error) {
 		t.Fatal(err)
 	}
 	go u.send(dialed, &tls.Config{
-		RootCAs: pool, ServerName: "127.0.0.1", MaxVersion: u.version, DynamicRecordSizingDisabled: true,
-		CurvePreferences: u.curves,
-		NextProtos:       slices.Repeat([]string{strings.Repeat("x", 99)}, u.helloBytes/100),
+		RootCAs: pool, ServerName: cmp.Or(u.serverName, "127.0.0.1"), MaxVersion: u.version,
+		DynamicRecordSizingDisabled: true, CurvePreferences: u.curves,
+		NextProtos: slices.Repeat([]string{strings.Repeat("x", 99)}, u.helloBytes/100),
 	})
 	accepted, err := listener.Accept()
 	if err != nil {
@@ -116,6 +125,37 @@ func TestServer_LimitsHandshakeMessagesButNotData(t *testing.T) {
 		u.helloBytes = 20 << 10
 		if _, err := u.receive(t, io.Discard); !errors.Is(err, tlslimit.ErrHandshakeTooLarge) {
 			t.Errorf("%s, 20 KiB: got %v, want %v", tls.VersionName(version), err, tlslimit.ErrHandshakeTooLarge)
+		}
+	}
+}
+
+func TestServer_RejectsServerNameThatExceedsDNS(t *testing.T) {
+	t.Parallel()
+	for length, wantRejected := range map[int]bool{255: false, 256: true} {
+		_, err := upload{serverName: strings.Repeat("a", length)}.receive(t, io.Discard)
+		if errors.Is(err, tlslimit.ErrServerNameTooLong) != wantRejected {
+			t.Errorf("%d bytes: got %v", length, err)
+		}
+	}
+}
+
+func TestServer_ChargesItsBuffers(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		upload
+		minKiB, maxKiB int64
+	}{
+		"small":           {upload{writes: []int{100}}, 2, 8},
+		"full records":    {upload{writes: []int{1 << 20}}, 16, 64},
+		"large handshake": {upload{helloBytes: 10 << 10}, 20, 48},
+	} {
+		var charged int64
+		test.scheduler.charge = func(bytes int64) { charged += bytes }
+		if _, err := test.receive(t, io.Discard); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got := charged >> 10; got < test.minKiB || got > test.maxKiB {
+			t.Errorf("%s: charged %d KiB, want %d to %d", name, got, test.minKiB, test.maxKiB)
 		}
 	}
 }

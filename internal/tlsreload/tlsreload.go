@@ -132,6 +132,7 @@ func ServerConfig(certFile, keyFile string, log *slog.Logger, protocols ...strin
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: protocols, CurvePreferences: tlslimit.KeyExchanges(),
+		GetConfigForClient: tlslimit.LimitServerName,
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return tlslimit.LimitSigning(r.Current(), hello), nil
 		},

@@ -122,7 +122,8 @@ func (l *loader) apiSettings() []Setting {
 			value: intRangeParser(1, 1_000_000).bindTo(&a.MaxConnections),
 			Help: "Maximum number of HTTP connections. At the limit, a new connection evicts an idle or slow one, or a " +
 				"request of the client with the most. The node lowers the limit, and logs that, if it lacks the file " +
-				"descriptors or 256 KiB of memory per connection. It lowers it further while data fills most of its memory."},
+				"descriptors or 256 KiB of memory per connection. It lowers it further while data and Redis connections " +
+				"fill most of its memory."},
 		{Key: "api.max_connections_per_network", Default: strconv.Itoa(a.MaxConnectionsPerNetwork),
 			value: intRangeParser(0, 1_000_000).bindTo(&a.MaxConnectionsPerNetwork),
 			Help: "Maximum number of connections from one subnet (IPv4 /24, IPv6 /48). `api.trusted_proxies` and " +

@@ -30,15 +30,3 @@ func TestMemory_SocketBudgetFollowsUnusedMemory(t *testing.T) {
 		}
 	}
 }
-
-func TestMemory_HTTPConnectionsFitBesideData(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		memoryMiB, dataMiB int64
-		want               int
-	}{{1024, 496, 4096}, {1024, 630, 2380}, {1024, 672, 2048}, {1024, 2000, 2048}, {4096, 3360, 6144}} {
-		if got := nodeMemoryBytes(c.memoryMiB << 20).httpConnectionsBeside(c.dataMiB << 20); got != c.want {
-			t.Errorf("%+v: got %d connections", c, got)
-		}
-	}
-}

@@ -40,6 +40,7 @@ func (s *Server) createRedisServers(o Options, maxConnections int, registry *pro
 	c.Registerer = registry
 	c.HeapGapBytes = s.node.CriticalHeapGapBytes
 	c.SocketBudget = s.sockets
+	c.MemoryBudget = s.conns.redis
 	s.memory.applyRedisLimits(&c)
 	if s.redis, err = redis.New(c, s.node); err != nil || o.Config.Protocols.SentinelListen == "" {
 		return err
@@ -58,6 +59,7 @@ func (s *Server) sentinelConfig(settings config.Config, r redis.Config) sentinel
 	c.Connections.Total = min(p.SentinelMaxConnections, r.MaxConnections)
 	c.Connections.PerSubnet = r.MaxConnectionsPerNetwork
 	c.Connections.Buffers = r.SocketBudget
+	c.Connections.Memory = r.MemoryBudget
 	// 3 s by default: longer than an election, and short enough that a connection closes with its first timeout error.
 	c.MaxStaleness = settings.RequestTimeout * 3 / 5
 	c.CloseRedisConnections = s.redis.CloseConnections

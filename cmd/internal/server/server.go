@@ -50,6 +50,7 @@ type Server struct {
 	log      *slog.Logger
 	memory   nodeMemoryBytes
 	sockets  *socketbudget.Budget
+	conns    *connectionMemory
 	drain    time.Duration
 	fatal    func(error)
 	failed   sync.Once
@@ -75,6 +76,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
 	s.memory = nodeMemoryBytes(o.Config.MemoryLimit())
 	s.sockets = s.memory.newSocketBudget(o.Logger)
+	s.conns = newConnectionMemory(s.memory, o.Config.API.TLSCertFile != "", o.Logger)
 	for _, w := range o.Config.Warnings {
 		o.Logger.Warn(w.String())
 	}
@@ -134,6 +136,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		volume.Collector(newCertificateCollector(o.Config)), newDroppedLogLinesCounter(o.DroppedLogLines),
 		newSampledOutLogLinesCounter(sampler), newSocketEvictionsCounter(s.sockets))
+	registry.MustRegister(s.conns.metrics()...)
 	if s.node, err = s.openNode(ctx, o, registry); err != nil {
 		return nil, err
 	}
@@ -192,7 +195,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		s.providers.Run(watching, s.node)
 	})
 	s.serving.Go(func() { s.sockets.Run(watching) })
-	s.serving.Go(func() { s.adjustHTTPConnectionLimit(watching) })
+	s.serving.Go(func() { s.conns.run(watching, s.api, s.node.StateBytes) })
 	s.serving.Go(func() { s.warnOnPolicyDrift(watching, o.Config.ConfiguredPolicies()) })
 	warnIfStorageUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
