@@ -61,29 +61,39 @@ func (w *Writer) writeBulk(prefix, s string) {
 	w.writeLine("", s)
 }
 
-func (w *Writer) writeAggregate(prefix string, n int, elems []keyspace.Reply) {
-	w.writeInt(prefix, int64(n))
-	for _, e := range elems {
-		if w.err != nil {
-			return
-		}
-		w.WriteReply(e)
-	}
-}
-
 // WriteArrayHeader begins an array. The caller writes its n elements with WriteReply.
 func (w *Writer) WriteArrayHeader(n int) { w.writeInt("*", int64(n)) }
 
 // WriteReply buffers one reply in the protocol version of the connection.
+//
+// It does not recurse. A script can nest a thousand arrays, and a write that blocks would keep a stack frame for each,
+// which takes many times the reply's Size.
 func (w *Writer) WriteReply(r keyspace.Reply) {
-	if w.RESP3 {
-		w.writeRESP3(r)
-	} else {
-		w.writeRESP2(r)
+	enclosing := make([][]keyspace.Reply, 0, 4) // the unwritten elements of the outer aggregates
+	for unwritten := w.begin(r); w.err == nil; {
+		switch {
+		case len(unwritten) > 0:
+			enclosing = append(enclosing, unwritten[1:])
+			unwritten = w.begin(unwritten[0])
+		case len(enclosing) > 0:
+			last := len(enclosing) - 1
+			unwritten = enclosing[last]
+			enclosing = enclosing[:last]
+		default:
+			return
+		}
 	}
 }
 
-func (w *Writer) writeRESP2(r keyspace.Reply) {
+// begin writes a simple reply, or the header of an aggregate. It returns the elements that must follow.
+func (w *Writer) begin(r keyspace.Reply) []keyspace.Reply {
+	if w.RESP3 {
+		return w.beginRESP3(r)
+	}
+	return w.beginRESP2(r)
+}
+
+func (w *Writer) beginRESP2(r keyspace.Reply) []keyspace.Reply {
 	switch r.Kind {
 	case keyspace.KindNull:
 		w.writeInt("$", -1)
@@ -102,11 +112,13 @@ func (w *Writer) writeRESP2(r keyspace.Reply) {
 	case keyspace.KindPairMap:
 		w.writePairs(r.Elems)
 	default:
-		w.writeAggregate("*", len(r.Elems), r.Elems)
+		w.writeInt("*", int64(len(r.Elems)))
+		return r.Elems
 	}
+	return nil
 }
 
-func (w *Writer) writeRESP3(r keyspace.Reply) {
+func (w *Writer) beginRESP3(r keyspace.Reply) []keyspace.Reply {
 	switch r.Kind {
 	case keyspace.KindNull, keyspace.KindNullArray:
 		w.writeLine("_", "")
@@ -119,25 +131,29 @@ func (w *Writer) writeRESP3(r keyspace.Reply) {
 	case keyspace.KindVerbatim:
 		w.writeBulk("=", r.Str)
 	case keyspace.KindSet:
-		w.writeAggregate("~", len(r.Elems), r.Elems)
+		w.writeInt("~", int64(len(r.Elems)))
+		return r.Elems
 	case keyspace.KindPush:
-		w.writeAggregate(">", len(r.Elems), r.Elems)
+		w.writeInt(">", int64(len(r.Elems)))
+		return r.Elems
 	case keyspace.KindMap, keyspace.KindPairMap:
-		w.writeAggregate("%", len(r.Elems)/2, r.Elems)
+		w.writeInt("%", int64(len(r.Elems)/2))
+		return r.Elems
 	case keyspace.KindPairs:
 		w.writePairs(r.Elems)
 	default:
-		w.writeRESP2(r)
+		return w.beginRESP2(r)
 	}
+	return nil
 }
 
-// writePairs writes an array of two-element arrays.
+// writePairs writes an array of two-element arrays. A script cannot reply with pairs, so this recursion is shallow.
 func (w *Writer) writePairs(elems []keyspace.Reply) {
 	w.writeInt("*", int64(len(elems)/2))
 	for pair := range slices.Chunk(elems, 2) {
 		if w.err != nil {
 			return
 		}
-		w.writeAggregate("*", len(pair), pair)
+		w.WriteReply(keyspace.Array(pair...))
 	}
 }

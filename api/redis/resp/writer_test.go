@@ -2,7 +2,9 @@ package resp_test
 
 import (
 	"net"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -25,6 +27,42 @@ func TestWriter_StopsEncodingAfterError(t *testing.T) {
 		})
 		if allocations > elements/10 {
 			t.Errorf("kind %v: got %.0f allocations for %d elements", kind, allocations, elements)
+		}
+	}
+}
+
+// stackRecorder keeps its input, and the most stack frames that any write has had.
+type stackRecorder struct {
+	input  []byte
+	frames int
+}
+
+func (r *stackRecorder) Write(p []byte) (int, error) {
+	r.input = append(r.input, p...)
+	r.frames = max(r.frames, runtime.Callers(0, make([]uintptr, 100)))
+	return len(p), nil
+}
+
+// A write can block for as long as the client does not read, and the stack cannot shrink meanwhile.
+func TestWriter_StackDoesNotGrowWithNesting(t *testing.T) {
+	t.Parallel()
+	const depth, maxFrames = 1000, 20
+	value := strings.Repeat("x", 70_000)
+	reply := keyspace.Bulk(value)
+	for range depth {
+		reply = keyspace.Array(reply, keyspace.Int(1))
+	}
+	want := strings.Repeat("*2\r\n", depth) + "$70000\r\n" + value + "\r\n" + strings.Repeat(":1\r\n", depth)
+	for _, isRESP3 := range []bool{false, true} {
+		var got stackRecorder
+		w := resp.Writer{To: &got, RESP3: isRESP3}
+		w.WriteReply(reply)
+		w.Flush()
+		if string(got.input) != want {
+			t.Errorf("RESP3 %t: got %d bytes that differ from the expected %d", isRESP3, len(got.input), len(want))
+		}
+		if got.frames > maxFrames {
+			t.Errorf("RESP3 %t: a write had at least %d stack frames, want at most %d", isRESP3, got.frames, maxFrames)
 		}
 	}
 }
