@@ -17,10 +17,10 @@ import (
 // gets what the other does not use, and at least half (docs/adr/0203-connections-of-a-full-node.md).
 const (
 	// httpConnectionBytes is the memory of a connection with a waiting request: stacks, buffers, and 16 KiB of either
-	// header fields or attributes. With TLS, heap profiles had 64 to 79 kB for each.
-	httpConnectionBytes = 64 << 10
-	// tlsBufferBytes is what a client can add with the sizes of its handshake messages and records.
-	tlsBufferBytes = 32 << 10
+	// header fields or attributes. Heap profiles of such connections, all with TLS, had up to 79 kB for each.
+	httpConnectionBytes = 80 << 10
+	// tlsBufferBytes is what a client can add with a large handshake message.
+	tlsBufferBytes = 16 << 10
 	// minConnectionRoomBytes is what a full node of 512 MiB has room for.
 	minConnectionRoomBytes = 160 << 20
 	// connectionLimitsInterval is how often each side's limit follows the data and the other side.

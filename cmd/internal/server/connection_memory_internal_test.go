@@ -24,7 +24,7 @@ func TestConnectionMemory_PortsShareRoomBesideData(t *testing.T) {
 		"half full":        {memoryMiB: 1024, dataMiB: 432, wantHTTP: 4096, wantRedisMiB: 384},
 		"full":             {memoryMiB: 1024, dataMiB: 672, wantHTTP: 1706, wantRedisMiB: 160},
 		"beyond its limit": {memoryMiB: 1024, dataMiB: 2000, wantHTTP: 1706, wantRedisMiB: 160},
-		"without TLS":      {memoryMiB: 1024, dataMiB: 672, isPlain: true, wantHTTP: 2560, wantRedisMiB: 160},
+		"without TLS":      {memoryMiB: 1024, dataMiB: 672, isPlain: true, wantHTTP: 2048, wantRedisMiB: 160},
 		"both in use":      {memoryMiB: 1024, dataMiB: 672, redisMiB: 64, openHTTP: 320, wantHTTP: 1024, wantRedisMiB: 130},
 		"both flooded":     {memoryMiB: 1024, dataMiB: 672, redisMiB: 160, openHTTP: 1706, wantHTTP: 853, wantRedisMiB: 80},
 		"smallest node":    {memoryMiB: 256, dataMiB: 16, wantHTTP: 1024, wantRedisMiB: 96},
