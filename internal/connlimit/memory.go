@@ -1,7 +1,8 @@
 package connlimit
 
-// The estimates of what a connection charges to Limits.Memory. They are rounded up from the live heap and stacks of a
-// node with 1,500 Redis or Sentinel connections in each state (docs/adr/0203-connections-of-a-full-node.md).
+// The estimates of what a connection charges to Limits.Memory. The first two follow the live heap and stacks of a node
+// with 1,500 Redis or Sentinel connections in each state (docs/adr/0203-connections-of-a-full-node.md). The third is
+// calculated.
 const (
 	// connBytes covers the stacks, the read buffer, the server's state and the keys of TLS.
 	connBytes = 32 << 10

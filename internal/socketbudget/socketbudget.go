@@ -91,7 +91,8 @@ func (b *Budget) Remove(c Conn) {
 // Evicted returns the number of connections that the Budget has evicted.
 func (b *Budget) Evicted() uint64 { return b.evicted.Load() }
 
-// Run calls Enforce until ctx is done. It skips that while all TCP connections of the machine together fit the limit.
+// Run calls Enforce until ctx is done. It skips that while a cheap upper bound fits the limit: for the kernel's memory,
+// that of all TCP connections of the machine.
 func (b *Budget) Run(ctx context.Context) {
 	timer := time.NewTimer(checkInterval)
 	defer timer.Stop()
