@@ -24,6 +24,8 @@ func (f walFiles) Create(dir, name string, size uint64) (types.WritableFile, err
 
 // walLog is a raft-wal log that hides entries deleted from its head. raft-wal v0.4.1 still returns them from the tail
 // segment (state.go, getLog), but entries replaced by a snapshot must not be read again; see snapshotConsistentLog.
+//
+// It also masks entries; see maskEntry. A wal.Codec cannot do that: v0.4.1 does not reopen a log with a custom one.
 type walLog struct{ *wal.WAL }
 
 // GetLog implements raft.LogStore.
@@ -35,5 +37,20 @@ func (l walLog) GetLog(index uint64, log *raft.Log) error {
 	if first == 0 || index < first {
 		return raft.ErrLogNotFound
 	}
-	return l.WAL.GetLog(index, log)
+	if err := l.WAL.GetLog(index, log); err != nil {
+		return err
+	}
+	return unmaskEntry(log)
+}
+
+// StoreLog implements raft.LogStore.
+func (l walLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+
+// StoreLogs implements raft.LogStore. It leaves the caller's entries unchanged.
+func (l walLog) StoreLogs(logs []*raft.Log) error {
+	masked := make([]*raft.Log, len(logs))
+	for i, log := range logs {
+		masked[i] = maskEntry(log)
+	}
+	return l.WAL.StoreLogs(masked)
 }

@@ -148,6 +148,50 @@ func TestRepairWAL_ErasesIncompleteAppend(t *testing.T) {
 	}
 }
 
+// segmentAsData returns entries that hold the appends of another log, at each alignment.
+func segmentAsData(t *testing.T, first uint64) []*raft.Log {
+	t.Helper()
+	const alignments, usedBytes = 8, 8 << 10
+	_, other := readSegment(t, appendTwice(t).Dir)
+	logs := entries(first, first+1, 1)
+	logs[0].Data = bytes.Repeat(other[:usedBytes+1], alignments)
+	logs[1].Extensions = []byte("extension")
+	return logs
+}
+
+func TestRepairWAL_IgnoresFramesInsideEntries(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, storage.LogStoreWAL)
+	cfg.SegmentBytes = 1 << 20
+	s := open(t, cfg)
+	store(t, s, filler(1))
+	store(t, s, append(segmentAsData(t, 3), filler(5)...))
+	closeStore(t, s)
+	tear(t, cfg.Dir, 6)
+	nowAndReopened(t, cfg, open(t, cfg), func(s *storage.Storage) { wantBounds(t, s, 1, 2) })
+}
+
+func TestWAL_ReturnsMaskedEntriesUnchanged(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, storage.LogStoreWAL)
+	logs := segmentAsData(t, 1)
+	original := bytes.Clone(logs[0].Data)
+	s := open(t, cfg)
+	store(t, s, logs)
+	if !bytes.Equal(logs[0].Data, original) {
+		t.Fatal("the caller's entry was changed")
+	}
+	nowAndReopened(t, cfg, s, func(s *storage.Storage) {
+		for _, want := range logs {
+			var got raft.Log
+			noError(t, s.LogStore().GetLog(want.Index, &got))
+			if !bytes.Equal(got.Data, want.Data) || !bytes.Equal(got.Extensions, want.Extensions) {
+				t.Errorf("entry %d differs from the stored one", want.Index)
+			}
+		}
+	})
+}
+
 func TestRepairWAL_ReportsCorruptAcknowledgedAppend(t *testing.T) {
 	t.Parallel()
 	const sectorBytes = 512

@@ -22,6 +22,9 @@ const (
 	frameHeaderBytes   = 8 // the type, three reserved bytes, and the length or checksum; also the alignment
 )
 
+// commitFramePrefix precedes the checksum of a commit frame.
+var commitFramePrefix = []byte{segment.FrameCommit, 0, 0, 0}
+
 // segmentBufferBytes is how much of a segment is read at once.
 const segmentBufferBytes = 64 << 10
 
@@ -93,16 +96,16 @@ func findLastAppend(r io.Reader) (last byteRange, err error) {
 
 // checkNoAppendAfter returns errCorruptAppend if a complete append follows the incomplete one at offset, which was
 // therefore acknowledged. The frames' lengths may be damaged, so it tries all that looks like a commit frame.
+// maskEntry keeps the data of clients from doing so.
 func checkNoAppendAfter(file *os.File, offset int64) error {
-	commitPrefix := []byte{segment.FrameCommit, 0, 0, 0}
 	checksum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	return readChunks(file, offset, func(chunk []byte, _ int64) error {
-		if !bytes.Contains(chunk, commitPrefix) { // as in all the preallocated space
+		if !bytes.Contains(chunk, commitFramePrefix) { // as in all the preallocated space
 			_, _ = checksum.Write(chunk)
 			return nil
 		}
 		for header := range slices.Chunk(chunk, frameHeaderBytes) {
-			if len(header) < frameHeaderBytes || !bytes.HasPrefix(header, commitPrefix) {
+			if len(header) < frameHeaderBytes || !bytes.HasPrefix(header, commitFramePrefix) {
 				_, _ = checksum.Write(header)
 				continue
 			}
