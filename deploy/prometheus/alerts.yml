@@ -142,6 +142,15 @@ groups:
           summary: '{{ or $labels.application $labels.user "Traffic without a key" }} exceeds its share of the cluster.'
           description: Its requests are being shed. Find out why it sends so many, or give it a cluster of its own.
 
+      - alert: HydrastoreConnectionEvictions
+        expr: |
+          increase(hydrastore_connection_memory_evictions_total[5m]) > 0
+            or increase(hydrastore_socket_buffer_evictions_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} closes client connections for lack of memory."
+          description: Its log names the client that holds the most. Correct that client, or give the node more memory.
+
       - alert: HydrastorePasswordGuessing
         expr: |
           sum by (job) (rate(hydrastore_password_attempts_total{outcome=~"invalid|throttled"}[5m]))

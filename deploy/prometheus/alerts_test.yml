@@ -165,6 +165,21 @@ tests:
         exp_samples: [{labels: '{alertname="HydrastoreOverload"}', value: 1}]
       - {expr: *firing, eval_time: 25m}
 
+  - name: a node evicts connections for their buffers in minute 10, and for their socket buffers in minute 30
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_connection_memory_evictions_total{job="hydrastore", instance="node1"}', values: "0x9 40x40"}
+      - {series: 'hydrastore_socket_buffer_evictions_total{job="hydrastore", instance="node1"}', values: "0x29 3x20"}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="HydrastoreConnectionEvictions"}', value: 1}]
+      - {expr: *firing, eval_time: 20m}
+      - expr: *firing
+        eval_time: 32m
+        exp_samples: [{labels: '{alertname="HydrastoreConnectionEvictions"}', value: 1}]
+
   - name: an identity provider fails from minute 10 to 40, and revalidation falls behind from minute 50
     interval: 1m
     input_series:
