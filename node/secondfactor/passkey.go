@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/go-webauthn/webauthn/protocol"
-	"github.com/go-webauthn/webauthn/protocol/webauthncose"
 	"github.com/go-webauthn/webauthn/webauthn"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -83,9 +82,7 @@ func (c Ceremony) CreationOptions() string {
 	if err != nil {
 		return ""
 	}
-	user := ceremonyUser{c}
-	enrolled := webauthn.Credentials(user.WebAuthnCredentials()).CredentialDescriptors()
-	creation, _, err := party.BeginRegistration(user, webauthn.WithExclusions(enrolled))
+	creation, _, err := party.BeginRegistration(ceremonyUser{c})
 	if err != nil {
 		return ""
 	}
@@ -114,13 +111,17 @@ func encodeOptions(options any) string {
 // maxResponseValues is ample for the JSON of a PublicKeyCredential (WebAuthn Level 3, section 5.1), which has about 20.
 const maxResponseValues = 128
 
+// anyKeyOrder accepts CBOR maps with unsorted keys. CTAP2 forbids them, but some authenticators send them (go-webauthn
+// 0.19, MIGRATION.md).
+var anyKeyOrder = protocol.WithResponsePolicy(protocol.ResponsePolicy{AllowNonCanonicalKeyOrder: true})
+
 // Register verifies the JSON response to CreationOptions, and adds the passkey to Factors. It returns nil if the
 // response is invalid or the passkey is already enrolled.
 func (c Ceremony) Register(response string) *fsmpb.Passkey {
 	if !jsonlimit.IsCheap([]byte(response), maxResponseValues) {
 		return nil
 	}
-	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response))
+	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response), anyKeyOrder)
 	if err != nil {
 		return nil
 	}
@@ -130,7 +131,7 @@ func (c Ceremony) Register(response string) *fsmpb.Passkey {
 	}
 	dropAttestation(&parsed.Response.AttestationObject)
 	created, err := party.CreateCredential(ceremonyUser{c}, c.sessionData(), parsed)
-	if err != nil || !isUsableKey(created.PublicKey) || c.indexOf(created.ID) >= 0 {
+	if err != nil || len(created.PublicKey) > maxPublicKeyBytes || c.indexOf(created.ID) >= 0 {
 		return nil
 	}
 	passkey := &fsmpb.Passkey{
@@ -139,15 +140,6 @@ func (c Ceremony) Register(response string) *fsmpb.Passkey {
 	}
 	c.Factors.Passkeys = append(c.Factors.Passkeys, passkey)
 	return passkey
-}
-
-// isUsableKey validates a COSE key, which CreateCredential does only to verify an attestation.
-func isUsableKey(key []byte) bool {
-	if len(key) > maxPublicKeyBytes {
-		return false
-	}
-	_, err := webauthncose.ParsePublicKey(key)
-	return err == nil
 }
 
 // dropAttestation removes a statement that was not requested, as a browser does (WebAuthn Level 3, section 5.1.3).
@@ -164,7 +156,7 @@ func (c Ceremony) Authenticate(response string) bool {
 	if !jsonlimit.IsCheap([]byte(response), maxResponseValues) {
 		return false
 	}
-	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(response))
+	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(response), anyKeyOrder)
 	if err != nil {
 		return false
 	}

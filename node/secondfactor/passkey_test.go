@@ -27,6 +27,7 @@ type authenticator struct {
 	flags        byte
 	attestation  map[string]any // a statement in the format "packed"; nil = none
 	keyLength    int            // of the public key that it registers
+	unsorted     bool           // the fields of its attestation object are not in canonical order
 }
 
 func newKey(seed byte) ed25519.PrivateKey {
@@ -53,6 +54,9 @@ func (a authenticator) respond(register bool) string {
 			format, statement = "packed", a.attestation
 		}
 		object, _ := webauthncbor.Marshal(map[string]any{"fmt": format, "attStmt": statement, "authData": data})
+		if a.unsorted {
+			object = unsortedMap("authData", data, "fmt", format, "attStmt", statement)
+		}
 		response["attestationObject"] = encode(object)
 	} else {
 		clientHash := sha256.Sum256(client)
@@ -62,6 +66,17 @@ func (a authenticator) respond(register bool) string {
 	id := encode([]byte(credentialID))
 	text, _ := json.Marshal(map[string]any{"id": id, "rawId": id, "type": "public-key", "response": response})
 	return string(text)
+}
+
+// unsortedMap encodes a short CBOR map in the given order (RFC 8949, section 3.1).
+func unsortedMap(keysAndValues ...any) []byte {
+	const majorTypeMap = 0xa0
+	encoded := []byte{majorTypeMap | byte(len(keysAndValues)/2)}
+	for _, item := range keysAndValues {
+		part, _ := webauthncbor.Marshal(item)
+		encoded = append(encoded, part...)
+	}
+	return encoded
 }
 
 func newCeremony() (secondfactor.Ceremony, authenticator) {
@@ -83,6 +98,28 @@ func TestCeremony_RejectsUnusableKey(t *testing.T) {
 	a.keyLength--
 	if c.Register(a.respond(true)) != nil || len(c.Factors.Passkeys) != 0 {
 		t.Error("a truncated key was registered")
+	}
+}
+
+func TestCeremony_AcceptsUnsortedFields(t *testing.T) {
+	t.Parallel()
+	c, a := newCeremony()
+	a.unsorted = true
+	if c.Register(a.respond(true)) == nil {
+		t.Error("the registration failed")
+	}
+}
+
+func TestCeremony_ExcludesEnrolledPasskey(t *testing.T) {
+	t.Parallel()
+	c, a := newCeremony()
+	id := base64.RawURLEncoding.EncodeToString(c.Register(a.respond(true)).GetId())
+	var options struct{ ExcludeCredentials []struct{ ID string } }
+	if err := json.Unmarshal([]byte(c.CreationOptions()), &options); err != nil {
+		t.Fatal(err)
+	}
+	if got := options.ExcludeCredentials; len(got) != 1 || got[0].ID != id {
+		t.Errorf("got the excluded credentials %v, want %s", got, id)
 	}
 }
 
