@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/socketbudget"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
@@ -63,6 +64,8 @@ type Config struct {
 	SocketBudget *socketbudget.Budget
 	// MemoryBudget bounds the stacks and buffers of the connections, which MaxHeldBytes omits. Default: no such limit.
 	MemoryBudget *socketbudget.HeapBudget
+	// Subnets receives the subnets from which applications authenticate. Default: a private record.
+	Subnets *fairqueue.AuthenticatedSubnets
 
 	// Logger receives warnings and errors. Default slog.Default().
 	Logger *slog.Logger

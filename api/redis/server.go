@@ -76,6 +76,7 @@ func New(config Config, service Service) (*Server, error) {
 		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
 		MinAge: timeToAuthenticate, TLS: s.tls != nil, BoundOutput: true,
 		ReceiveBufferBytes: receiveBufferBytes, Buffers: s.config.SocketBudget, Memory: s.config.MemoryBudget,
+		HasOwners: true, Authenticated: s.config.Subnets,
 		PaceInput: s.tls != nil, // plain input costs only its parsing, which has turns of its own
 	})
 	s.reportSlots = fairqueue.NewSemaphore(2, "commands such as INFO")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/socket"
+	"github.com/hydrastore/hydrastore/internal/socketbudget"
 )
 
 // The connections of a Limiter and of its Backlog count towards Limits.Buffers.
@@ -17,13 +18,22 @@ func (lim *Limiter) limitReceiveBuffer(raw net.Conn) {
 	}
 }
 
+// unauthenticated is the name and the group of the clients without a key.
+const unauthenticated = "unauthenticated"
+
 // bufferOwnerOf is clientOf, except that all subnets without a recent valid key count as one. Otherwise a flood from
 // many allocations would hold less in each than an ordinary client does.
-func (lim *Limiter) bufferOwnerOf(k subnetKey) string {
-	if lim.sharedAllocation(k).IsValid() {
-		return "unauthenticated"
+//
+// With Limits.HasOwners, all subnets divide one share. An application would otherwise get a second one by not
+// authenticating.
+func (lim *Limiter) bufferOwnerOf(k subnetKey) socketbudget.Owner {
+	switch {
+	case lim.sharedAllocation(k).IsValid():
+		return socketbudget.Owner{Name: unauthenticated, Group: unauthenticated}
+	case lim.limits.HasOwners:
+		return socketbudget.Owner{Name: lim.clientOf(k), Group: unauthenticated}
 	}
-	return lim.clientOf(k)
+	return socketbudget.Owner{Name: lim.clientOf(k)}
 }
 
 // budgetedConn is a Conn as a socketbudget.Conn.
@@ -38,9 +48,9 @@ func (b budgetedConn) BufferedBytes() int64 {
 }
 
 // Owner implements socketbudget.Conn.
-func (b budgetedConn) Owner() string {
-	if b.conn.pinned.Load() {
-		return *b.conn.flow.Load()
+func (b budgetedConn) Owner() socketbudget.Owner {
+	if owner := b.conn.owner.Load(); owner != nil {
+		return socketbudget.Owner{Name: *owner}
 	}
 	return b.conn.limiter.bufferOwnerOf(*b.conn.key.Load())
 }
@@ -58,7 +68,7 @@ type budgetedItem struct {
 func (b budgetedItem) BufferedBytes() int64 { return socket.BufferedBytes(b.item.Value.Conn) }
 
 // Owner implements socketbudget.Conn.
-func (b budgetedItem) Owner() string {
+func (b budgetedItem) Owner() socketbudget.Owner {
 	lim := b.backlog.limiter
 	return lim.bufferOwnerOf(lim.subnetKeyOf(b.item.Value.RemoteAddr()))
 }

@@ -63,6 +63,8 @@ type Limits struct {
 	// Memory is charged an estimate of what the process holds for each connection, and can evict any of them, too. nil
 	// means no such limit.
 	Memory *socketbudget.HeapBudget
+	// HasOwners says that a client authenticates its connection, and the server then calls Conn.SetOwner or Conn.Pin.
+	HasOwners bool
 	// Authenticated holds the subnets whose turns are shared by principal. A server that authenticates each request adds
 	// to it. nil means a record of the Limiter's own, to which Conn.MarkAuthenticated adds.
 	Authenticated *fairqueue.AuthenticatedSubnets
@@ -163,6 +165,7 @@ type Conn struct {
 	limiter *Limiter
 	key     atomic.Pointer[subnetKey] // changed under limiter.mu, while the connection is in no list
 	flow    atomic.Pointer[string]    // of its turns
+	owner   atomic.Pointer[string]    // nil until SetOwner
 	added   time.Time
 	ctx     context.Context // canceled when the connection closes
 	cancel  context.CancelFunc
@@ -448,12 +451,19 @@ func (c *Conn) MarkAuthenticated(principal string) {
 	c.limiter.limits.Authenticated.Add(c.key.Load().subnet, fairqueue.Principal{Name: principal})
 }
 
+// SetOwner makes the connection count towards the share of owner in Limits.Buffers and Limits.Memory. It also calls
+// MarkAuthenticated.
+func (c *Conn) SetOwner(owner string) {
+	c.MarkAuthenticated(owner)
+	c.owner.Store(new("owner " + owner))
+}
+
 // Pin exempts the connection from Limits.PerSubnet, and from eviction except by Limits.Buffers and Limits.Memory. The
 // caller must limit pinned connections itself, to fewer than Limits.Total. The connection shares its turns with the
-// others of owner, instead of its subnet's. Pin also calls MarkAuthenticated.
+// others of owner, instead of its subnet's. Pin also calls SetOwner.
 func (c *Conn) Pin(owner string) {
-	c.MarkAuthenticated(owner)
-	c.flow.Store(new("owner " + owner))
+	c.SetOwner(owner)
+	c.flow.Store(c.owner.Load())
 	c.pinned.Store(true)
 	c.establish()
 	c.limiter.mu.Lock()
@@ -462,7 +472,7 @@ func (c *Conn) Pin(owner string) {
 	c.limiter.shares.recordOwner(c.client, owner)
 }
 
-// Unpin undoes Pin.
+// Unpin undoes Pin. The connection keeps its owner.
 func (c *Conn) Unpin() {
 	c.flow.Store(new(c.key.Load().flow()))
 	c.pinned.Store(false)

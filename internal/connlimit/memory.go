@@ -27,6 +27,14 @@ func (c *Conn) chargeHandshake(inputBytes int) {
 	c.memory.Charge(bytes)
 }
 
+// touchMemory spares a connection that has just received a command. Without an owner, a flood could do so for all its
+// connections, and those of new clients would be evicted.
+func (c *Conn) touchMemory(inputBytes int) {
+	if inputBytes > 0 && c.owner.Load() != nil {
+		c.memory.Touch()
+	}
+}
+
 // establish records that the connection is in use or pinned. Its TLS handshake has therefore ended.
 func (c *Conn) establish() {
 	if wasEstablished := c.established.Swap(true); !wasEstablished {

@@ -1,8 +1,11 @@
 package connlimit_test
 
 import (
+	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/socketbudget"
@@ -74,5 +77,53 @@ func TestMemory_CountsOnlyOpenConnections(t *testing.T) {
 	open.Close()
 	if got := memory.Bytes(); got != 0 {
 		t.Errorf("got %d bytes without a connection", got)
+	}
+}
+
+// newOwnedPort returns a port whose clients authenticate, and a function that evicts one connection for its memory. It
+// needs a synctest bubble.
+func newOwnedPort(t *testing.T) (_ port, evictOne func()) {
+	var maxBytes int64
+	memory := socketbudget.NewHeap(func() int64 { return maxBytes }, slog.New(slog.DiscardHandler))
+	return newPort(t, connlimit.Limits{Total: 100, HasOwners: true, Memory: memory}), func() {
+		maxBytes = memory.Bytes() - 1
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+		defer cancel()
+		memory.Run(ctx)
+	}
+}
+
+func TestMemory_ConnectionsWithoutOwnerDivideOneShare(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, evictOne := newOwnedPort(t)
+		for _, name := range []string{"shop 1", "shop 2"} {
+			p.connect(name, "192.0.2.1").SetOwner("shop")
+		}
+		p.connect("flood", "198.51.100.1").SetOwner("flood")
+		p.connect("from its subnet", "198.51.100.2").ChargeMemory(1)
+		p.connect("from that of the shop", "192.0.2.2")
+		p.connect("from elsewhere", "203.0.113.1")
+		evictOne()
+		p.wantClosed("from its subnet")
+	})
+}
+
+func TestMemory_InputSparesOnlyConnectionWithOwner(t *testing.T) {
+	t.Parallel()
+	for owner, want := range map[string]string{"shop": "idle", "": "busy"} {
+		synctest.Test(t, func(t *testing.T) {
+			p, evictOne := newOwnedPort(t)
+			idle, busy := p.connect("idle", "192.0.2.1"), p.connect("busy", "192.0.2.1")
+			if owner != "" {
+				idle.SetOwner(owner)
+				busy.SetOwner(owner)
+			}
+			busy.ChargeMemory(1000)
+			<-time.After(time.Second)
+			_, _ = busy.Read(make([]byte, 10)) // never fails
+			evictOne()
+			p.wantClosed(want)
+		})
 	}
 }

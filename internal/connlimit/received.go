@@ -4,6 +4,7 @@ package connlimit
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.chargeHandshake(n)
+	c.touchMemory(n)
 	var closed error
 	switch {
 	case n == 0:

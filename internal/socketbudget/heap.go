@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// newConnAge is how long a connection is its owner's last to be evicted. A TLS handshake makes any connection large for
-// a moment, and a flood can have the same owner as a new client.
-const newConnAge = 500 * time.Millisecond
+// recentAge is how long a connection is among its owner's last to be evicted, after it was opened or touched. A TLS
+// handshake or a reply makes any connection large for a moment, and a flood can have the same owner as a new client.
+const recentAge = 500 * time.Millisecond
 
 // HeapBudget bounds the memory that connections hold in the process: their stacks and buffers. That memory cannot be
 // measured, so each connection charges an estimate to its Account. It is safe for concurrent use.
@@ -41,7 +41,7 @@ func (h *HeapBudget) Open(c Evictable) *Account {
 	if h == nil {
 		return nil
 	}
-	a := &Account{heap: h, conn: c, openedAt: time.Now()}
+	a := &Account{heap: h, conn: c, usedAt: time.Now()}
 	h.budget.Add(accountConn{a.conn, a})
 	return a
 }
@@ -49,12 +49,12 @@ func (h *HeapBudget) Open(c Evictable) *Account {
 // Account is the estimated memory of one connection. Its methods are safe for concurrent use, do not block, and do
 // nothing for a nil Account.
 type Account struct {
-	heap     *HeapBudget
-	conn     Evictable
-	openedAt time.Time
+	heap *HeapBudget
+	conn Evictable
 
 	mu       sync.Mutex
 	bytes    int64
+	usedAt   time.Time
 	isClosed bool
 }
 
@@ -69,6 +69,16 @@ func (a *Account) Charge(bytes int64) {
 		a.bytes += bytes
 		a.heap.bytes.Add(bytes)
 	}
+}
+
+// Touch records that the connection has work in progress, so that its owner's idle connections are evicted before it.
+func (a *Account) Touch() {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.usedAt = time.Now()
 }
 
 // Close releases all that was charged. Further calls have no effect.
@@ -97,8 +107,13 @@ func (c accountConn) BufferedBytes() int64 {
 	return c.account.bytes
 }
 
-// isNew reports whether c is the connection of an Account that is younger than newConnAge.
-func isNew(c Conn) bool {
+// isRecent reports whether c is the connection of an Account that was opened or touched within recentAge.
+func isRecent(c Conn) bool {
 	charged, hasAccount := c.(accountConn)
-	return hasAccount && time.Since(charged.account.openedAt) < newConnAge
+	if !hasAccount {
+		return false
+	}
+	charged.account.mu.Lock()
+	defer charged.account.mu.Unlock()
+	return time.Since(charged.account.usedAt) < recentAge
 }

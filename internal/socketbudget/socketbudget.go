@@ -7,7 +7,6 @@
 package socketbudget
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -40,8 +39,8 @@ type Conn interface {
 
 // Evictable is the part of a Conn that a HeapBudget needs.
 type Evictable interface {
-	// Owner names the client whose connections count together. It appears in the log.
-	Owner() string
+	// Owner returns the connection's current client.
+	Owner() Owner
 	// Evict closes the connection, and discards its buffers.
 	Evict()
 }
@@ -118,7 +117,7 @@ func (b *Budget) Run(ctx context.Context) {
 }
 
 // Enforce measures all connections, and returns their number. While they exceed the limit, it evicts the largest
-// connection of the owner that holds the most.
+// connection of the owner that holds the most. A group counts as one owner, and within it the same rule applies.
 func (b *Budget) Enforce() (measured int) {
 	conns := b.tracked()
 	holders, totalBytes := measure(conns)
@@ -128,7 +127,7 @@ func (b *Budget) Enforce() (measured int) {
 	}
 	sortForEviction(holders)
 	b.logLimit.Log(b.logger, slog.LevelWarn, "evicted", b.message,
-		"client", holders[0].owner, "client_bytes", holders[0].ownerBytes, "bytes", totalBytes, "max_bytes", maxBytes)
+		"client", holders[0].owner.Name, "client_bytes", holders[0].ownerBytes, "bytes", totalBytes, "max_bytes", maxBytes)
 	for _, h := range holders {
 		if totalBytes <= maxBytes {
 			break
@@ -146,47 +145,12 @@ func (b *Budget) tracked() []Conn {
 	return slices.AppendSeq(make([]Conn, 0, len(b.conns)), maps.Keys(b.conns))
 }
 
-// holder is a connection for which memory is held.
-type holder struct {
-	conn  Conn
-	bytes int64
-	isNew bool
-
-	// Set by sortForEviction.
-	owner      string
-	ownerBytes int64 // what the owner still holds once the connections before this one are evicted
-}
-
 func measure(conns []Conn) (holders []holder, totalBytes int64) {
 	for _, c := range conns {
 		if bytes := c.BufferedBytes(); bytes > 0 {
-			holders = append(holders, holder{conn: c, bytes: bytes, isNew: isNew(c)})
+			holders = append(holders, holder{conn: c, bytes: bytes, isRecent: isRecent(c)})
 			totalBytes += bytes
 		}
 	}
 	return holders, totalBytes
-}
-
-// sortForEviction puts the holders into the order of Enforce.
-func sortForEviction(holders []holder) {
-	slices.SortFunc(holders, compareWithinOwner)
-	byOwner := map[string]int64{}
-	for i := range holders {
-		h := &holders[i]
-		h.owner = h.conn.Owner()
-		byOwner[h.owner] += h.bytes
-		h.ownerBytes = byOwner[h.owner]
-	}
-	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(b.ownerBytes, a.ownerBytes) })
-}
-
-// compareWithinOwner puts the connection first that its owner keeps longer: a new one, or else the smaller one.
-func compareWithinOwner(a, b holder) int {
-	switch {
-	case a.isNew == b.isNew:
-		return cmp.Compare(a.bytes, b.bytes)
-	case a.isNew:
-		return -1
-	}
-	return 1
 }

@@ -15,13 +15,36 @@ import (
 
 type conn struct {
 	owner   string
+	group   string
 	bytes   int64
 	evicted bool
 }
 
 func (c *conn) BufferedBytes() int64 { return c.bytes }
-func (c *conn) Owner() string        { return c.owner }
 func (c *conn) Evict()               { c.evicted = true }
+
+func (c *conn) Owner() socketbudget.Owner { return socketbudget.Owner{Name: c.owner, Group: c.group} }
+
+func TestEnforce_GroupDividesOneShare(t *testing.T) {
+	t.Parallel()
+	budget := socketbudget.New(func() int64 { return 100 }, slog.New(slog.DiscardHandler))
+	conns := map[*conn]bool{ // whether it is evicted
+		{owner: "shop", bytes: 50}:                false,
+		{owner: "a", group: "keyless", bytes: 5}:  false,
+		{owner: "b", group: "keyless", bytes: 30}: false,
+		{owner: "c", group: "keyless", bytes: 15}: false,
+		{owner: "c", group: "keyless", bytes: 20}: true,
+	}
+	for c := range conns {
+		budget.Add(c)
+	}
+	budget.Enforce()
+	for c, want := range conns {
+		if c.evicted != want {
+			t.Errorf("got %+v, want evicted: %t", *c, want)
+		}
+	}
+}
 
 func TestEnforce_EvictsLargestConnectionsOfLargestOwner(t *testing.T) {
 	t.Parallel()

@@ -2,12 +2,15 @@ package sentinel_test
 
 import (
 	"fmt"
+	"log/slog"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
+	"github.com/hydrastore/hydrastore/internal/socketbudget"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -123,6 +126,25 @@ func TestLimits_KeyProtectsItsShareOfConnections(t *testing.T) {
 	keyless.want("", closed)
 	n.dial().want("PING", "+PONG")
 	beyondShare.want("", closed)
+	withKey.want("PING", "+PONG")
+}
+
+func TestLimits_KeyGetsShareOfMemory(t *testing.T) {
+	t.Parallel()
+	var maxBytes atomic.Int64
+	maxBytes.Store(math.MaxInt64)
+	memory := socketbudget.NewHeap(maxBytes.Load, slog.New(slog.DiscardHandler))
+	go memory.Run(t.Context())
+	n := startNode(t, "a", func(c *sentinel.Config) { c.Connections.Memory = memory })
+	withKey := n.dial()
+	withKey.want("AUTH "+n.applicationKey(), "+OK")
+	const keyless, connBytes = 40, 32 << 10
+	for range keyless {
+		n.dial().want("PING", "+PONG")
+	}
+	testutil.Eventually(t, "the end of all writes", func() bool { return memory.Bytes() == (keyless+1)*connBytes })
+	maxBytes.Store(3 * connBytes)
+	testutil.Eventually(t, "the evictions", func() bool { return memory.Bytes() <= maxBytes.Load() })
 	withKey.want("PING", "+PONG")
 }
 

@@ -120,7 +120,7 @@ func (c *conn) Write(p []byte) (int, error) {
 // abort closes the connection without blocking. Any goroutine may call it.
 func (c *conn) abort() { _ = c.raw.Close() }
 
-// login accepts the key of any application. It grants nothing but protection from eviction.
+// login accepts the key of any application. It grants nothing but that application's shares of the port.
 func (c *conn) login(l resp.Login) error {
 	key, err := session.ParseKey(l.Password)
 	var opened contract.Keyspace
@@ -134,6 +134,7 @@ func (c *conn) login(l resp.Login) error {
 	switch session.CodeOf(err) {
 	case "":
 		c.authenticated, c.failedLogins = true, 0
+		c.raw.SetOwner(opened.Application().Name)
 		c.protect(opened.Application().Name)
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid:
 		c.failedLogins++

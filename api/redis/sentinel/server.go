@@ -72,6 +72,7 @@ func New(config Config, node Node) (*Server, error) {
 	}
 	config.Connections.TLS = config.TLSCertFile != ""
 	config.Connections.PaceInput = true
+	config.Connections.HasOwners = true
 	s := &Server{
 		config: config, node: node, self: splitEndpoint(config.RedisAddress), limiter: connlimit.New(config.Connections),
 		shares: newProtectionShares(config.Connections.Total), conns: map[*conn]struct{}{},

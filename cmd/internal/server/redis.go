@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // listenRedis opens the Redis protocol listener, or returns nil if it is disabled.
@@ -41,6 +42,7 @@ func (s *Server) createRedisServers(o Options, maxConnections int, registry *pro
 	c.HeapGapBytes = s.node.CriticalHeapGapBytes
 	c.SocketBudget = s.sockets
 	c.MemoryBudget = s.conns.redis
+	c.Subnets = fairqueue.NewAuthenticatedSubnets()
 	s.memory.applyRedisLimits(&c)
 	if s.redis, err = redis.New(c, s.node); err != nil || o.Config.Protocols.SentinelListen == "" {
 		return err
@@ -60,6 +62,7 @@ func (s *Server) sentinelConfig(settings config.Config, r redis.Config) sentinel
 	c.Connections.PerSubnet = r.MaxConnectionsPerNetwork
 	c.Connections.Buffers = r.SocketBudget
 	c.Connections.Memory = r.MemoryBudget
+	c.Connections.Authenticated = r.Subnets // client libraries send no key to a Sentinel by default
 	// 3 s by default: longer than an election, and short enough that a connection closes with its first timeout error.
 	c.MaxStaleness = settings.RequestTimeout * 3 / 5
 	c.CloseRedisConnections = s.redis.CloseConnections
