@@ -112,11 +112,25 @@ const maxWaitDivisor = 4
 // The estimate rests on the rate at which the queue was served since it was last empty. Without a deadline or a
 // measured rate, the request is admitted. So is the only request of a group, which has not caused the backlog.
 func (q *Queue[K, T]) Admits(ctx context.Context, path []K, cost time.Duration) bool {
+	return q.admits(ctx, path, cost, maxWaitDivisor)
+}
+
+// maxPreparedWaitDivisor is maxWaitDivisor for AdmitsPrepared.
+const maxPreparedWaitDivisor = 3
+
+// AdmitsPrepared is Admits for a request that Admits has passed earlier, and on which its caller has since spent time.
+// It allows a third of the remaining time. An overloaded queue is always near its limit, so the same limit would reject
+// many such requests.
+func (q *Queue[K, T]) AdmitsPrepared(ctx context.Context, path []K, cost time.Duration) bool {
+	return q.admits(ctx, path, cost, maxPreparedWaitDivisor)
+}
+
+func (q *Queue[K, T]) admits(ctx context.Context, path []K, cost, divisor time.Duration) bool {
 	deadline, limited := ctx.Deadline()
 	if !limited || !q.hasGroup(path[0]) {
 		return true
 	}
-	return q.rate.timeFor(q.root.costAhead(path, cost)-cost) <= time.Until(deadline)/maxWaitDivisor
+	return q.rate.timeFor(q.root.costAhead(path, cost)-cost) <= time.Until(deadline)/divisor
 }
 
 // admitsAtGroupRate is Admits for a group that the others do not slow down. The estimate rests on the calls of Serve

@@ -2,6 +2,7 @@ package batching
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,7 +12,8 @@ type requestContextKey struct{}
 // context.WithValue.
 type requestContext struct {
 	context.Context
-	start time.Time
+	start      time.Time
+	isAdmitted atomic.Bool // by CommandOutbox.Admit
 }
 
 // Value implements context.Context.
@@ -27,6 +29,18 @@ func (c *requestContext) Value(key any) any {
 func WithRequestTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	return &requestContext{Context: ctx, start: time.Now()}, cancel
+}
+
+// markAdmitted records that a request of WithRequestTimeout has passed CommandOutbox.Admit.
+func markAdmitted(ctx context.Context) {
+	if request, isRequest := ctx.Value(requestContextKey{}).(*requestContext); isRequest {
+		request.isAdmitted.Store(true)
+	}
+}
+
+func wasAdmitted(ctx context.Context) bool {
+	request, isRequest := ctx.Value(requestContextKey{}).(*requestContext)
+	return isRequest && request.isAdmitted.Load()
 }
 
 // arrivalOf returns when the wait of a new command began: now, unless the deadline is that of WithRequestTimeout.

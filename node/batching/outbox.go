@@ -89,13 +89,14 @@ func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Re
 }
 
 // Admit returns CodeOverloaded if a small command of a flow would be rejected now. Callers use it to reject a request
-// before they spend time on it.
+// before they spend time on it. Submit then accepts a somewhat longer wait, if ctx is of WithRequestTimeout.
 func (o *CommandOutbox) Admit(ctx context.Context, f Flow) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.scheduler.admits(ctx, f, Load{Commands: 1}) {
 		return errTooManyWrites()
 	}
+	markAdmitted(ctx)
 	return o.config.Check(f)
 }
 

@@ -47,10 +47,11 @@ func (s *scheduler) admits(ctx context.Context, f Flow, load Load) bool {
 // enqueue queues a command, or returns nil if it is rejected. If the queue is full, commands of larger flows fail.
 func (s *scheduler) enqueue(ctx context.Context, p *pendingCommand) *queuedCommand {
 	flow := s.backlogs.assign(p.flow)
-	if !s.admits(ctx, flow, p.load()) {
+	path, cost := flow.path(), p.load().Cost()
+	admitted := s.admits(ctx, flow, p.load()) || (wasAdmitted(ctx) && s.queue.AdmitsPrepared(ctx, path, cost))
+	if !admitted {
 		return nil
 	}
-	path, cost := flow.path(), p.load().Cost()
 	for s.queue.Len() >= s.limits.QueueCommands || s.queued.Bytes+len(p.encoded) > s.limits.QueueBytes {
 		if s.queue.Len() == 0 {
 			return nil

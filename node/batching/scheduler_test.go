@@ -3,6 +3,7 @@ package batching_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,6 +92,37 @@ func TestOutbox_OverloadKeepsGoodputAndSparesOthers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Each request takes 20 ms between Admit and Submit, as for a dry run, and several do so at once.
+func TestOutbox_OverloadWastesNoPreparation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutbox(defaultLimits(), newSlowLog().deliver)
+		var rejectedEarly, prepared, wasted atomic.Int64
+		var requests sync.WaitGroup
+		for range 40_000 {
+			requests.Go(func() {
+				ctx, cancel := batching.WithRequestTimeout(t.Context(), 5*time.Second)
+				defer cancel()
+				if o.Admit(ctx, batching.Flow{Group: "shop"}) != nil {
+					rejectedEarly.Add(1)
+					return
+				}
+				<-time.After(20 * time.Millisecond)
+				prepared.Add(1)
+				if _, _, err := o.Submit(batching.WithWork(ctx, time.Millisecond), write("shop", 10)); err != nil {
+					wasted.Add(1)
+				}
+			})
+			<-time.After(200 * time.Microsecond)
+		}
+		requests.Wait()
+		if rejectedEarly.Load() < 30_000 || wasted.Load() > prepared.Load()/20 {
+			t.Errorf("Admit rejected %d requests; of the other %d, %d failed",
+				rejectedEarly.Load(), prepared.Load(), wasted.Load())
+		}
+	})
 }
 
 // newOutboxDuringElection returns an outbox over a slowLog that has no leader for the next two seconds.
