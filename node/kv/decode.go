@@ -24,7 +24,7 @@ type valueDecoder struct {
 	ctx          context.Context      // of the request
 	quickSlots   *fairqueue.Semaphore // within the allowance
 	largeSlots   *fairqueue.Semaphore // beyond it
-	processors   *fairqueue.Semaphore // also beyond it
+	processors   processors           // also beyond it
 	application  string
 	allowance    int  // bytes that the request may still decode in a quick slot
 	hasProcessor bool // the caller holds one, as a script does
@@ -46,7 +46,7 @@ func (d *valueDecoder) decode(content profile.RedisKeyContent, read func(profile
 		return err
 	}
 	if !d.hasProcessor {
-		releaseProcessor, err := d.processors.AcquireAsMember(d.ctx, d.application, computesDecode)
+		releaseProcessor, err := d.processors.acquire(d.ctx, d.application, computesDecode)
 		if err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func (k *authenticatedApp) dryRunInSlot(ctx context.Context, tx *fsmpb.Transacti
 		return failedDryRun(err)
 	}
 	defer releaseSlot()
-	releaseProcessor, err := k.service.processors.AcquireAsMember(ctx, k.processorFlow(tx), computesDryRun)
+	releaseProcessor, err := k.service.processors.acquire(ctx, k.processorFlow(tx), computesDryRun)
 	if err != nil {
 		return failedDryRun(err)
 	}

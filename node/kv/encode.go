@@ -69,7 +69,7 @@ func (e *commandEncoder) encodeBatch(
 	ctx context.Context, pipeline []contract.Transaction,
 ) (batch []*fsmpb.Transaction, _ error) {
 	if encodingCost(pipeline[0]) > maxQuickEncodeBytes {
-		release, err := e.service.processors.AcquireAsMember(ctx, e.name, computesEncode)
+		release, err := e.service.processors.acquire(ctx, e.name, computesEncode)
 		if err != nil {
 			return nil, err
 		}

@@ -298,7 +298,7 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]cont
 // encodeWatch returns an operation for each key.
 func (k *authenticatedApp) encodeWatch(ctx context.Context, db int, keys []string) ([]*fsmpb.Operation, error) {
 	if len(keys)*watchBytes > maxQuickEncodeBytes {
-		release, err := k.service.processors.AcquireAsMember(ctx, k.name, computesEncode)
+		release, err := k.service.processors.acquire(ctx, k.name, computesEncode)
 		if err != nil {
 			return nil, err
 		}

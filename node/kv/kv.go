@@ -35,7 +35,7 @@ type Service struct {
 	fsm    *fsm.Machine
 	log    core.Log
 
-	processors      *fairqueue.Semaphore
+	processors      processors
 	quickSlots      slotPools
 	expensiveSlots  slotPools
 	classifiers     sync.Map   // application name → *sessionKeyClassifier
@@ -60,7 +60,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
-		processors:  newProcessors(), quickSlots: newSlotPools(newQuickSlots),
+		processors:  newProcessors(readHeapState), quickSlots: newSlotPools(newQuickSlots),
 		expensiveSlots: newSlotPools(newExpensiveSlots), ownerSlots: newOwnerSlots(), replyBudget: newReplyBudget(),
 		background: background, ownerBacklog: newOwnerBacklog(background, c.Logger),
 		contendedKeys: newContendedKeys(), attemptLimit: newAttemptLimit(),

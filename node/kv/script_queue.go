@@ -282,7 +282,7 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(jobs []*scriptJob, ticket 
 		return failedOutcomes(err, 1), ticket
 	}
 	defer release()
-	releaseProcessor, err := k.service.processors.AcquireAsMember(jobs[0].call.ctx, k.name, computesScript)
+	releaseProcessor, err := k.service.processors.acquire(jobs[0].call.ctx, k.name, computesScript)
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}

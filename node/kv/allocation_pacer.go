@@ -1,0 +1,107 @@
+package kv
+
+import (
+	"context"
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
+)
+
+const (
+	// allowancePerCycleBytes is what a flow may allocate during one garbage collection, above the memory limit.
+	allowancePerCycleBytes = 16 << 20
+	// maxCycleWait ends the wait for a collection. None may be running, if the live heap alone exceeds the limit.
+	maxCycleWait = 500 * time.Millisecond
+	// heapPollInterval is the longest time for which a heapState is used. One processor allocates a few MiB in it.
+	heapPollInterval = 2 * time.Millisecond
+)
+
+// heapState describes the memory of the process.
+type heapState struct {
+	exceedsLimit   bool   // Go's soft memory limit
+	cycles         uint64 // finished garbage collections
+	allocatedBytes uint64 // since the start
+}
+
+func readHeapState() heapState {
+	samples := []metrics.Sample{
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/gc/gomemlimit:bytes"},
+		{Name: "/gc/cycles/total:gc-cycles"},
+		{Name: "/gc/heap/allocs:bytes"},
+	}
+	metrics.Read(samples)
+	usedBytes := samples[0].Value.Uint64() - samples[1].Value.Uint64() - samples[2].Value.Uint64()
+	return heapState{
+		exceedsLimit: usedBytes > samples[3].Value.Uint64(),
+		cycles:       samples[4].Value.Uint64(), allocatedBytes: samples[5].Value.Uint64(),
+	}
+}
+
+// allocationPacer keeps long computations from outrunning the garbage collector. Go's memory limit is soft: the runtime
+// gives the collector at most half of the processors, and lets the heap grow instead. So while the process exceeds that
+// limit, a flow that has used its allowance waits for the current collection. It is safe for concurrent use.
+//
+// Go counts allocations only for the whole process. A flow is charged all that occur during its computations.
+type allocationPacer struct {
+	read    func() heapState
+	started time.Time
+	// fitsUntil is the end of the last heapState within the limit, as a time.Duration since started.
+	fitsUntil atomic.Int64
+
+	mu      sync.Mutex
+	cycles  uint64            // heapState.cycles during the charges
+	charged map[string]uint64 // bytes by flow
+}
+
+func newAllocationPacer(read func() heapState) *allocationPacer {
+	return &allocationPacer{read: read, started: time.Now(), charged: map[string]uint64{}}
+}
+
+// begin waits until flow may start a computation. The caller must call end after it. begin returns
+// session.CodeOverloaded if ctx is done first.
+func (p *allocationPacer) begin(ctx context.Context, flow string) (end func(), err error) {
+	giveUpAt := time.Since(p.started) + maxCycleWait
+	for {
+		now := time.Since(p.started)
+		if now < time.Duration(p.fitsUntil.Load()) {
+			return func() {}, nil
+		}
+		before := p.read()
+		if !before.exceedsLimit {
+			p.fitsUntil.Store(int64(now + heapPollInterval))
+			return func() {}, nil
+		}
+		if now >= giveUpAt || p.hasAllowance(flow, before.cycles) {
+			return func() { p.charge(flow, before) }, nil
+		}
+		select {
+		case <-time.After(heapPollInterval):
+		case <-ctx.Done():
+			return nil, fairqueue.ErrOverloaded(longComputations)
+		}
+	}
+}
+
+func (p *allocationPacer) hasAllowance(flow string, cycles uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cycles > p.cycles || p.charged[flow] < allowancePerCycleBytes
+}
+
+// charge counts the allocations since before towards the current collection.
+func (p *allocationPacer) charge(flow string, before heapState) {
+	after := p.read()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if after.cycles > p.cycles {
+		p.cycles = after.cycles
+		clear(p.charged)
+	}
+	p.charged[flow] += after.allocatedBytes - before.allocatedBytes
+}
