@@ -153,7 +153,7 @@ func (c *conn) execFirstTransactions(transactions []contract.Transaction) []cont
 
 // withReplyMemoryReserved charges size bytes of replies to the connection's memory budget while send writes them. The
 // commands have already run and cannot be rejected, so if the budget is exceeded, the client instead gets only a tenth
-// of the write timeout to read all replies. While the application's other such replies exceed the whole budget, it
+// of the write timeout to read all replies. While the application's other such replies exceed half of the budget, it
 // gets only stallDelay.
 func (c *conn) withReplyMemoryReserved(size int, send func()) {
 	if c.account.reserve(size, buffering) {
@@ -167,7 +167,7 @@ func (c *conn) withReplyMemoryReserved(size int, send func()) {
 		return
 	}
 	timeout := t.writeTimeout / 10
-	if others := app.overdraft.Add(int64(size)) - int64(size); others > c.server.budget.max {
+	if others := app.overdraft.Add(int64(size)) - int64(size); others > c.server.budget.max/2 {
 		timeout = stallDelay
 	}
 	defer app.overdraft.Add(-int64(size))
