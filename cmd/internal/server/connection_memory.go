@@ -35,6 +35,12 @@ func (m nodeMemoryBytes) connectionRoomBeside(dataBytes int64) int64 {
 	return max(int64(m)-dataBytes-reserveBytes, minBytes)
 }
 
+// maxRedisConnectionBytes bounds the Redis and Sentinel ports on a node with much room. Their limits of connections
+// seldom need more, and the many pointers of unfinished handshakes make each garbage collection long.
+func (m nodeMemoryBytes) maxRedisConnectionBytes() int64 {
+	return max(int64(m)*5/16, minConnectionRoomBytes)
+}
+
 // shareOfRoom returns what one side may use while the other holds otherBytes.
 func shareOfRoom(roomBytes, otherBytes int64) int64 { return max(roomBytes-otherBytes, roomBytes/2) }
 
@@ -45,6 +51,10 @@ type connectionMemory struct {
 	redis        *socketbudget.HeapBudget // also of the Sentinel port
 	// maxRedisBytes is stored by run, so that the limit holds while a restore locks the state.
 	maxRedisBytes atomic.Int64
+
+	// Used only by run.
+	cycles         uint64 // liveMemory.cycles of shortfallBytes
+	shortfallBytes int64  // by which the rest of the process has exceeded its reserve
 }
 
 func newConnectionMemory(node nodeMemoryBytes, hasTLS bool, logger *slog.Logger) *connectionMemory {
@@ -53,7 +63,7 @@ func newConnectionMemory(node nodeMemoryBytes, hasTLS bool, logger *slog.Logger)
 		m.bytesPerHTTP += tlsBufferBytes
 	}
 	m.redis = socketbudget.NewHeap(m.maxRedisBytes.Load, logger)
-	m.maxRedisBytes.Store(node.connectionRoomBeside(0))
+	m.maxRedisBytes.Store(min(node.connectionRoomBeside(0), node.maxRedisConnectionBytes()))
 	return m
 }
 
@@ -71,7 +81,7 @@ func (m *connectionMemory) run(ctx context.Context, port httpPort, dataBytes fun
 	ticker := time.NewTicker(connectionLimitsInterval)
 	defer ticker.Stop()
 	for {
-		m.adjustLimits(port, dataBytes())
+		m.adjustLimits(port, dataBytes(), readLiveMemory())
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -80,10 +90,19 @@ func (m *connectionMemory) run(ctx context.Context, port httpPort, dataBytes fun
 	}
 }
 
-func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64) {
+// adjustLimits divides the room. The reserve does not cover all buffers at once, so the room shrinks by up to half while
+// it would leave the garbage collector less than a 32nd of the memory.
+func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, live liveMemory) {
 	roomBytes := m.node.connectionRoomBeside(dataBytes)
 	httpBytes := int64(port.OpenConnections()) * m.bytesPerHTTP
-	m.maxRedisBytes.Store(shareOfRoom(roomBytes, httpBytes))
+	if live.cycles != m.cycles { // later, live would still include the connections that were evicted meanwhile
+		unusedBytes := roomBytes - httpBytes - m.redis.Bytes()
+		neededBytes := unusedBytes + int64(m.node)/32
+		m.shortfallBytes = max(neededBytes, live.spareBytes) - live.spareBytes
+		m.cycles = live.cycles
+	}
+	roomBytes -= min(m.shortfallBytes, roomBytes/2)
+	m.maxRedisBytes.Store(min(shareOfRoom(roomBytes, httpBytes), m.node.maxRedisConnectionBytes()))
 	port.LimitConnections(int(shareOfRoom(roomBytes, m.redis.Bytes()) / m.bytesPerHTTP))
 }
 

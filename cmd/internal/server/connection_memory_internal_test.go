@@ -2,6 +2,7 @@ package server
 
 import (
 	"log/slog"
+	"math"
 	"testing"
 )
 
@@ -21,7 +22,7 @@ func TestConnectionMemory_PortsShareRoomBesideData(t *testing.T) {
 		wantHTTP     int
 		wantRedisMiB int64
 	}{
-		"half full":        {memoryMiB: 1024, dataMiB: 432, wantHTTP: 4096, wantRedisMiB: 384},
+		"half full":        {memoryMiB: 1024, dataMiB: 432, wantHTTP: 4096, wantRedisMiB: 320},
 		"full":             {memoryMiB: 1024, dataMiB: 672, wantHTTP: 1706, wantRedisMiB: 160},
 		"beyond its limit": {memoryMiB: 1024, dataMiB: 2000, wantHTTP: 1706, wantRedisMiB: 160},
 		"without TLS":      {memoryMiB: 1024, dataMiB: 672, isPlain: true, wantHTTP: 2048, wantRedisMiB: 160},
@@ -33,10 +34,36 @@ func TestConnectionMemory_PortsShareRoomBesideData(t *testing.T) {
 		m := newConnectionMemory(nodeMemoryBytes(c.memoryMiB<<20), !c.isPlain, slog.New(slog.DiscardHandler))
 		m.redis.Open(nil).Charge(c.redisMiB << 20)
 		port := &fakeHTTPPort{open: c.openHTTP}
-		m.adjustLimits(port, c.dataMiB<<20)
+		m.adjustLimits(port, c.dataMiB<<20, liveMemory{cycles: 1, spareBytes: math.MaxInt64})
 		if redisMiB := m.maxRedisBytes.Load() >> 20; port.limit != c.wantHTTP || redisMiB != c.wantRedisMiB {
 			t.Errorf("%s: got %d HTTP connections and %d MiB for Redis, want %d and %d",
 				name, port.limit, redisMiB, c.wantHTTP, c.wantRedisMiB)
+		}
+	}
+}
+
+func TestConnectionMemory_RoomShrinksWithSpareMemory(t *testing.T) {
+	t.Parallel()
+	const fullBytes = 672 << 20 // which leave 160 MiB
+	m := newConnectionMemory(1<<30, true, slog.New(slog.DiscardHandler))
+	account := m.redis.Open(nil)
+	for _, step := range []struct {
+		name                string
+		cycles              uint64
+		chargeMiB, spareMiB int64
+		wantMiB             int64
+	}{
+		{name: "the rest of the room fits", cycles: 1, chargeMiB: 150, spareMiB: 42, wantMiB: 160},
+		{name: "other buffers have grown", cycles: 2, spareMiB: 2, wantMiB: 120},
+		{name: "evictions before the next collection", cycles: 2, chargeMiB: -30, spareMiB: 2, wantMiB: 120},
+		{name: "far beyond the limit", cycles: 3, spareMiB: -500, wantMiB: 80},
+		{name: "the buffers are freed", cycles: 4, spareMiB: 100, wantMiB: 160},
+	} {
+		account.Charge(step.chargeMiB << 20)
+		port := &fakeHTTPPort{}
+		m.adjustLimits(port, fullBytes, liveMemory{cycles: step.cycles, spareBytes: step.spareMiB << 20})
+		if got := m.maxRedisBytes.Load() >> 20; got != step.wantMiB {
+			t.Errorf("%s: got %d MiB, want %d", step.name, got, step.wantMiB)
 		}
 	}
 }
