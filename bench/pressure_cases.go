@@ -213,20 +213,6 @@ func fillSortedSets(ctx context.Context, p *target) error {
 func member(i int) []any       { return []any{i} }
 func scoredMember(i int) []any { return []any{i, i} }
 
-// saves overwrites one session per connection. Its value changes each time.
-func saves(bytes int) func(context.Context, *target) (callerFactory, error) {
-	return func(_ context.Context, p *target) (callerFactory, error) {
-		return func(nth int) *caller {
-			var requests [2][]byte
-			for cart := range requests {
-				v := visit{user: 2*bystanderSessions + nth, cart: cart, at: time.Now()}
-				requests[cart] = encodeCommand(express("", bytes).login(v)[0].args...)
-			}
-			return redisCaller(p, nth, 1, func(n int) []byte { return requests[n%2] })
-		}, nil
-	}
-}
-
 // listInserts searches the end of a list: a few bytes that cause much work in apply.
 func listInserts(length int) func(context.Context, *target) (callerFactory, error) {
 	return func(ctx context.Context, p *target) (callerFactory, error) {
