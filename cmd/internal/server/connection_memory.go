@@ -90,8 +90,8 @@ func (m *connectionMemory) run(ctx context.Context, port httpPort, dataBytes fun
 	}
 }
 
-// adjustLimits divides the room. The reserve does not cover all buffers at once, so the room shrinks by up to half while
-// it would leave the garbage collector less than a 32nd of the memory.
+// adjustLimits divides the room. The reserve does not cover all buffers at once, so the room shrinks by up to half
+// while it would leave the garbage collector less than a 32nd of the memory.
 func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, live liveMemory) {
 	roomBytes := m.node.connectionRoomBeside(dataBytes)
 	httpBytes := int64(port.OpenConnections()) * m.bytesPerHTTP
