@@ -90,20 +90,29 @@ func (m *connectionMemory) run(ctx context.Context, port httpPort, dataBytes fun
 	}
 }
 
-// adjustLimits divides the room. The reserve does not cover all buffers at once, so the room shrinks by up to half
-// while it would leave the garbage collector less than a 32nd of the memory.
+// adjustLimits divides the room, less a shortfall. The Redis side gives up as much as half of its share for that. The
+// HTTP port keeps half of the room, because the largest other buffers are those of the Redis port.
 func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, live liveMemory) {
 	roomBytes := m.node.connectionRoomBeside(dataBytes)
 	httpBytes := int64(port.OpenConnections()) * m.bytesPerHTTP
-	if live.cycles != m.cycles { // later, live would still include the connections that were evicted meanwhile
-		unusedBytes := roomBytes - httpBytes - m.redis.Bytes()
-		neededBytes := unusedBytes + int64(m.node)/32
-		m.shortfallBytes = max(neededBytes, live.spareBytes) - live.spareBytes
-		m.cycles = live.cycles
+	redisBytes := m.redis.Bytes()
+	m.updateShortfall(live, roomBytes-httpBytes-redisBytes)
+
+	maxRedisBytes := shareOfRoom(roomBytes, httpBytes)
+	maxRedisBytes -= min(m.shortfallBytes, maxRedisBytes/2)
+	m.maxRedisBytes.Store(min(maxRedisBytes, m.node.maxRedisConnectionBytes()))
+	port.LimitConnections(int(shareOfRoom(roomBytes, redisBytes+m.shortfallBytes) / m.bytesPerHTTP))
+}
+
+// updateShortfall compares the spare memory with what the unused room needs, plus a 32nd of the memory for garbage. The
+// reserve does not cover all other buffers at once.
+func (m *connectionMemory) updateShortfall(live liveMemory, unusedRoomBytes int64) {
+	if live.cycles == m.cycles { // live still includes the connections that were evicted since then
+		return
 	}
-	roomBytes -= min(m.shortfallBytes, roomBytes/2)
-	m.maxRedisBytes.Store(min(shareOfRoom(roomBytes, httpBytes), m.node.maxRedisConnectionBytes()))
-	port.LimitConnections(int(shareOfRoom(roomBytes, m.redis.Bytes()) / m.bytesPerHTTP))
+	neededBytes := unusedRoomBytes + int64(m.node)/32
+	m.shortfallBytes = max(neededBytes, live.spareBytes) - live.spareBytes
+	m.cycles = live.cycles
 }
 
 func (m *connectionMemory) metrics() []prometheus.Collector {

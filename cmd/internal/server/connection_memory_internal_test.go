@@ -65,5 +65,8 @@ func TestConnectionMemory_RoomShrinksWithSpareMemory(t *testing.T) {
 		if got := m.maxRedisBytes.Load() >> 20; got != step.wantMiB {
 			t.Errorf("%s: got %d MiB, want %d", step.name, got, step.wantMiB)
 		}
+		if port.limit < 853 {
+			t.Errorf("%s: got %d HTTP connections, want at least those of half the room", step.name, port.limit)
+		}
 	}
 }
