@@ -27,8 +27,6 @@ const (
 	scannedGrowth = 2
 	// Nor does it exceed this part of the limit, because a small node needs its free memory for connections.
 	busyLimitDivisor = 10
-	// maxScannedGrowth is the most to which scannedGrowth doubles, once for each further busy poll.
-	maxScannedGrowth = 16
 )
 
 // tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
@@ -119,7 +117,6 @@ type heapTracker struct {
 	// busyScannedBytes is the highest heapStats.liveScannedBytes of the busy period, or 0. Unswept garbage hides that
 	// figure for most of a busy node's cycle.
 	busyScannedBytes uint64
-	growthFactor     uint64 // for each of those bytes; 0 outside a busy period
 }
 
 // observe takes the result of a poll. It returns the GOGC value to use, and whether the live heap has shrunk by a
@@ -133,15 +130,13 @@ func (h *heapTracker) observe(s heapStats) (gcPercent int, shrunk bool) {
 	h.busyPollsLeft = max(0, h.busyPollsLeft-1)
 	if s.gcTime-h.gcTime > busyGCTime {
 		h.busyPollsLeft = busyPolls
-		h.growthFactor = min(max(2*h.growthFactor, scannedGrowth), maxScannedGrowth)
 	}
 	h.gcTime = s.gcTime
 	h.busyScannedBytes = max(h.busyScannedBytes, s.liveScannedBytes())
 	if h.busyPollsLeft == 0 {
 		h.busyScannedBytes = 0
-		h.growthFactor = 0
 	}
-	return s.gcPercent(h.growthFactor * h.busyScannedBytes), shrunk
+	return s.gcPercent(scannedGrowth * h.busyScannedBytes), shrunk
 }
 
 const wholePercent = 100

@@ -58,25 +58,6 @@ func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 	}
 }
 
-func TestHeapTracker_HeadroomGrowsWhileCollectorStaysBusy(t *testing.T) {
-	t.Parallel()
-	var h heapTracker
-	stats := heapStats{liveBytes: 100 << 20, scannedBytes: 4 << 20, limitBytes: 4096 << 20}
-	for poll, want := range []int{46, 54, 70, 102, 102} { // 38 without a busy collector
-		stats.gcTime += 100 * time.Millisecond
-		if got, _ := h.observe(stats); got != want {
-			t.Errorf("GOGC is %d at poll %d, want %d", got, poll, want)
-		}
-	}
-	for range busyPolls {
-		h.observe(stats)
-	}
-	stats.gcTime += 100 * time.Millisecond
-	if got, _ := h.observe(stats); got != 46 {
-		t.Errorf("GOGC is %d in the next busy period, want 46", got)
-	}
-}
-
 func TestHeapTracker_KeepsHeadroomWhileGarbageHidesScannedBytes(t *testing.T) {
 	t.Parallel()
 	var h heapTracker
