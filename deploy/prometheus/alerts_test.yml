@@ -168,7 +168,8 @@ tests:
   - name: a node evicts connections for their buffers in minute 10, and for their socket buffers in minute 30
     interval: 1m
     input_series:
-      - {series: 'hydrastore_connection_memory_evictions_total{job="hydrastore", instance="node1"}', values: "0x9 40x40"}
+      - series: 'hydrastore_connection_memory_evictions_total{job="hydrastore", instance="node1"}'
+        values: "0x9 40x40"
       - {series: 'hydrastore_socket_buffer_evictions_total{job="hydrastore", instance="node1"}', values: "0x29 3x20"}
     promql_expr_test:
       - {expr: *firing, eval_time: 9m}
