@@ -107,11 +107,14 @@ func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, live liv
 // updateShortfall compares the spare memory with what the unused room needs, plus a 32nd of the memory for garbage. The
 // reserve does not cover all other buffers at once.
 func (m *connectionMemory) updateShortfall(live liveMemory, unusedRoomBytes int64) {
-	if live.cycles == m.cycles { // live still includes the connections that were evicted since then
+	if live.cycles == m.cycles { // live still includes the connections that were evicted since that collection
 		return
 	}
 	neededBytes := unusedRoomBytes + int64(m.node)/32
-	m.shortfallBytes = max(neededBytes, live.spareBytes) - live.spareBytes
+	m.shortfallBytes = 0
+	if neededBytes > live.spareBytes {
+		m.shortfallBytes = neededBytes - live.spareBytes
+	}
 	m.cycles = live.cycles
 }
 

@@ -20,8 +20,11 @@ func readLiveMemory() liveMemory {
 		{Name: "/memory/classes/heap/objects:bytes"},
 	}
 	metrics.Read(samples)
-	bytes := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	limitBytes, liveBytes := bytes(1), bytes(2)
-	overheadBytes := bytes(3) - bytes(4) - bytes(5) - bytes(6)
+	limitBytes := int64(samples[1].Value.Uint64())
+	liveBytes := int64(samples[2].Value.Uint64())
+	mappedBytes := samples[3].Value.Uint64()
+	unusedBytes := samples[4].Value.Uint64() + samples[5].Value.Uint64()
+	objectBytes := samples[6].Value.Uint64()
+	overheadBytes := int64(mappedBytes - unusedBytes - objectBytes)
 	return liveMemory{cycles: samples[0].Value.Uint64(), spareBytes: limitBytes - liveBytes - overheadBytes}
 }
