@@ -2,27 +2,21 @@ package node
 
 import (
 	"context"
-	"runtime/metrics"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/memstats"
 )
 
 // heapGapBytes implements fsm.Options.HeapGapBytes.
-func heapGapBytes() int64 { return int64(readRuntimeMetric("/memory/classes/heap/unused:bytes")) }
+func heapGapBytes() int64 { return memstats.Read().GapBytes }
 
 // gcCycles implements fsm.Options.GCCycles.
-func gcCycles() uint64 { return readRuntimeMetric("/gc/cycles/total:gc-cycles") }
+func gcCycles() uint64 { return memstats.Read().GCCycles }
 
 // heapBytes implements fsm.Options.HeapBytes.
-func heapBytes() int64 { return int64(readRuntimeMetric("/memory/classes/heap/objects:bytes")) }
-
-func readRuntimeMetric(name string) uint64 {
-	sample := []metrics.Sample{{Name: name}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
-}
+func heapBytes() int64 { return memstats.Read().ObjectBytes }
 
 // CriticalHeapGapBytes is fsm.Machine.CriticalHeapGapBytes.
 func (n *Node) CriticalHeapGapBytes() int64 { return n.fsm.CriticalHeapGapBytes() }

@@ -2,8 +2,9 @@ package main
 
 import (
 	"runtime"
-	"runtime/metrics"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/memstats"
 )
 
 // Go starts a collection shortly before the heap reaches its goal; runtime/mgcpacer.go calls the distance the runway.
@@ -26,30 +27,30 @@ const (
 
 // gcTrigger starts collections ahead of Go's pacer. The zero value starts none.
 type gcTrigger struct {
-	afterBytes uint64      // of allocations since the last collection; 0 = the pacer starts all collections
+	afterBytes int64       // of allocations since the last collection; 0 = the pacer starts all collections
 	last       allocations // at the first poll after the last collection
 	hasStarted bool        // a collection since that poll
-	// marksLongUntil is a number of collections. heapStats.liveScannedBytes falls as garbage accumulates, so a high value
+	// marksLongUntil is a number of collections. LiveScannableBytes falls as garbage accumulates, so a high value
 	// counts until the next cycle has ended.
 	marksLongUntil uint64
 
-	allocatedBytes uint64 // at the last call of addRunway
-	isIdle         bool   // before that call
+	allocatedBytes int64 // at the last call of addRunway
+	isIdle         bool  // before that call
 }
 
 // addRunway takes the GOGC value for the ordinary growth of the heap, and returns the one to use. The caller calls it
 // once in each heapPollInterval.
-func (t *gcTrigger) addRunway(s heapStats, gcPercent int) int {
-	t.isIdle = s.allocations.bytes-t.allocatedBytes < idleBytes
-	t.allocatedBytes = s.allocations.bytes
-	if max(s.liveScannedBytes(), s.stackBytes) >= longMarkBytes {
-		t.marksLongUntil = s.allocations.collections + 2
+func (t *gcTrigger) addRunway(s memstats.Stats, gcPercent int) int {
+	t.isIdle = s.AllocatedBytes-t.allocatedBytes < idleBytes
+	t.allocatedBytes = s.AllocatedBytes
+	if max(s.LiveScannableBytes(), s.ScannedStackBytes) >= longMarkBytes {
+		t.marksLongUntil = s.GCCycles + 2
 	}
-	baseBytes := s.liveBytes + s.stackBytes // to which Go applies GOGC
-	growth := baseBytes * uint64(gcPercent) / wholePercent
-	free := s.limitBytes - min(s.limitBytes, baseBytes+growth)
+	baseBytes := s.LiveBytes + s.ScannedStackBytes // to which Go applies GOGC
+	growth := baseBytes * int64(gcPercent) / wholePercent
+	free := s.LimitBytes - min(s.LimitBytes, baseBytes+growth)
 	runway := min(free/freeMemoryDivisor, max(maxRunway, growth))
-	marksLong := s.allocations.collections < t.marksLongUntil
+	marksLong := s.GCCycles < t.marksLongUntil
 	precedesPacer := runway >= max(minRunway, growth/2)
 	if !marksLong || !precedesPacer || growth == 0 {
 		t.afterBytes = 0
@@ -93,19 +94,12 @@ func (t *gcTrigger) startsCollection(now allocations) bool {
 
 // allocations holds counters since the start of the process.
 type allocations struct {
-	bytes       uint64
+	bytes       int64
 	collections uint64 // that have ended
 	pauses      uint64 // each collection begins and ends with one
 }
 
 func readAllocations() allocations {
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}, {Name: "/sched/pauses/total/gc:seconds"},
-	}
-	metrics.Read(samples)
-	a := allocations{bytes: samples[0].Value.Uint64(), collections: samples[1].Value.Uint64()}
-	for _, count := range samples[2].Value.Float64Histogram().Counts {
-		a.pauses += count
-	}
-	return a
+	s := memstats.Read()
+	return allocations{bytes: s.AllocatedBytes, collections: s.GCCycles, pauses: memstats.GCPauses()}
 }

@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/memstats"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -12,9 +13,9 @@ func TestGCTrigger_AddsRunwayIfMarkingIsLongAndMemoryIsFree(t *testing.T) {
 	t.Parallel()
 	const gcPercent = 50
 	for name, c := range map[string]struct {
-		liveMiB, scannedMiB, stackMiB, limitMiB uint64
+		liveMiB, scannedMiB, stackMiB, limitMiB int64
 		wantPercent                             int
-		wantAfterMiB                            uint64
+		wantAfterMiB                            int64
 	}{
 		"plain keys":       {liveMiB: 80, scannedMiB: 40, limitMiB: 896, wantPercent: 210, wantAfterMiB: 36},
 		"connections":      {liveMiB: 60, stackMiB: 20, limitMiB: 896, wantPercent: 210, wantAfterMiB: 36},
@@ -26,9 +27,9 @@ func TestGCTrigger_AddsRunwayIfMarkingIsLongAndMemoryIsFree(t *testing.T) {
 		"no collection":    {scannedMiB: 40, limitMiB: 896, wantPercent: gcPercent},
 	} {
 		var trigger gcTrigger
-		got := trigger.addRunway(heapStats{
-			liveBytes: c.liveMiB << 20, scannedBytes: c.scannedMiB << 20, stackBytes: c.stackMiB << 20,
-			limitBytes: c.limitMiB << 20,
+		got := trigger.addRunway(memstats.Stats{
+			LiveBytes: c.liveMiB << 20, ScannableBytes: c.scannedMiB << 20, ScannedStackBytes: c.stackMiB << 20,
+			LimitBytes: c.limitMiB << 20,
 		}, gcPercent)
 		if got != c.wantPercent || trigger.afterBytes != c.wantAfterMiB<<20 {
 			t.Errorf("%s: got GOGC %d and a collection after %d MiB, want %d and %d",
@@ -40,11 +41,11 @@ func TestGCTrigger_AddsRunwayIfMarkingIsLongAndMemoryIsFree(t *testing.T) {
 func TestGCTrigger_KeepsRunwayWhileGarbageHidesScannedBytes(t *testing.T) {
 	t.Parallel()
 	var trigger gcTrigger
-	stats := heapStats{liveBytes: 80 << 20, scannedBytes: 10 << 20, limitBytes: 896 << 20}
+	stats := memstats.Stats{LiveBytes: 80 << 20, ScannableBytes: 10 << 20, LimitBytes: 896 << 20}
 	trigger.addRunway(stats, 50)
-	stats.objectBytes = stats.liveBytes + 19<<20
+	stats.ObjectBytes = stats.LiveBytes + 19<<20
 	for collections, want := range []int{210, 210, 50} {
-		stats.allocations.collections = uint64(collections)
+		stats.GCCycles = uint64(collections)
 		if got := trigger.addRunway(stats, 50); got != want {
 			t.Errorf("after %d collections: got GOGC %d, want %d", collections, got, want)
 		}
@@ -54,9 +55,9 @@ func TestGCTrigger_KeepsRunwayWhileGarbageHidesScannedBytes(t *testing.T) {
 func TestGCTrigger_DoesNotWakeIdleNode(t *testing.T) {
 	t.Parallel()
 	var trigger gcTrigger
-	stats := heapStats{liveBytes: 80 << 20, scannedBytes: 40 << 20, limitBytes: 896 << 20}
-	for allocated, want := range map[uint64]bool{100 << 10: false, 10 << 20: true} {
-		stats.allocations.bytes += allocated
+	stats := memstats.Stats{LiveBytes: 80 << 20, ScannableBytes: 40 << 20, LimitBytes: 896 << 20}
+	for allocated, want := range map[int64]bool{100 << 10: false, 10 << 20: true} {
+		stats.AllocatedBytes += allocated
 		trigger.addRunway(stats, 50)
 		if polls := trigger.nextPoll() != nil; polls != want {
 			t.Errorf("after allocations of %d bytes: polls: %t, want %t", allocated, polls, want)

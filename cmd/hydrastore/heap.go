@@ -4,8 +4,9 @@ import (
 	"context"
 	"os"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/memstats"
 )
 
 // By default Go lets the heap double before it collects, so 1 GB of sessions would occupy 2 GB. Sessions contain no
@@ -49,7 +50,7 @@ func tuneGC(ctx context.Context) {
 			return
 		}
 		trigger.collectIfDue()
-		stats := readHeapStats()
+		stats := memstats.Read()
 		percent, shrunk := h.observe(stats)
 		percent = trigger.addRunway(stats, percent)
 		if percent != current { // each change briefly stops the world
@@ -77,88 +78,50 @@ func setMemoryLimit(nodeMemoryBytes int64) {
 	debug.SetMemoryLimit(nodeMemoryBytes - max(reserve, minReserve))
 }
 
-// heapStats describes the heap after the last collection.
-type heapStats struct {
-	liveBytes    uint64
-	objectBytes  uint64        // liveBytes, and the garbage and new objects since then
-	scannedBytes uint64        // of the heap, the stacks and the global variables, including those new objects
-	stackBytes   uint64        // the scanned part of the stacks
-	limitBytes   uint64        // Go's soft memory limit
-	gcTime       time.Duration // the CPU time of all collections so far
-	allocations  allocations
-}
-
-func readHeapStats() heapStats {
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/live:bytes"},
-		{Name: "/gc/scan/total:bytes"},
-		{Name: "/gc/gomemlimit:bytes"},
-		{Name: "/cpu/classes/gc/total:cpu-seconds"},
-		{Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/gc/scan/stack:bytes"},
-	}
-	metrics.Read(samples)
-	return heapStats{
-		liveBytes:    samples[0].Value.Uint64(),
-		scannedBytes: samples[1].Value.Uint64(),
-		limitBytes:   samples[2].Value.Uint64(),
-		gcTime:       time.Duration(samples[3].Value.Float64() * float64(time.Second)),
-		objectBytes:  samples[4].Value.Uint64(),
-		stackBytes:   samples[5].Value.Uint64(),
-		allocations:  readAllocations(),
-	}
-}
-
 // heapTracker follows the heap from one poll to the next.
 type heapTracker struct {
-	peakBytes     uint64        // of the live heap, since memory was last released
+	peakBytes     int64         // of the live heap, since memory was last released
 	gcTime        time.Duration // at the last poll
 	busyPollsLeft int
-	// busyScannedBytes is the highest heapStats.liveScannedBytes of the busy period, or 0. Unswept garbage hides that
-	// figure for most of a busy node's cycle.
-	busyScannedBytes uint64
+	// busyScannedBytes is the highest LiveScannableBytes of the busy period, or 0. Unswept garbage hides that figure
+	// for most of a busy node's cycle. If garbage counted, it would raise the goal as fast as it fills the heap.
+	busyScannedBytes int64
 }
 
 // observe takes the result of a poll. It returns the GOGC value to use, and whether the live heap has shrunk by a
 // third.
-func (h *heapTracker) observe(s heapStats) (gcPercent int, shrunk bool) {
-	h.peakBytes = max(h.peakBytes, s.liveBytes)
-	shrunk = h.peakBytes-s.liveBytes > max(minHeapDrop, h.peakBytes/3)
+func (h *heapTracker) observe(s memstats.Stats) (gcPercent int, shrunk bool) {
+	h.peakBytes = max(h.peakBytes, s.LiveBytes)
+	shrunk = h.peakBytes-s.LiveBytes > max(minHeapDrop, h.peakBytes/3)
 	if shrunk {
-		h.peakBytes = s.liveBytes
+		h.peakBytes = s.LiveBytes
 	}
 	h.busyPollsLeft = max(0, h.busyPollsLeft-1)
-	if s.gcTime-h.gcTime > busyGCTime {
+	if s.GCTime-h.gcTime > busyGCTime {
 		h.busyPollsLeft = busyPolls
 	}
-	h.gcTime = s.gcTime
-	h.busyScannedBytes = max(h.busyScannedBytes, s.liveScannedBytes())
+	h.gcTime = s.GCTime
+	h.busyScannedBytes = max(h.busyScannedBytes, s.LiveScannableBytes())
 	if h.busyPollsLeft == 0 {
 		h.busyScannedBytes = 0
 	}
-	return s.gcPercent(scannedGrowth * h.busyScannedBytes), shrunk
+	return gcPercentFor(s, scannedGrowth*h.busyScannedBytes), shrunk
 }
 
 const wholePercent = 100
 
-// gcPercent allows for the ordinary growth, and for as much of the additional one as the limits permit.
-func (s heapStats) gcPercent(additionalBytes uint64) int {
-	if s.liveBytes == 0 {
+// gcPercentFor allows for the ordinary growth, and for as much of the additional one as the limits permit.
+func gcPercentFor(s memstats.Stats, additionalBytes int64) int {
+	if s.LiveBytes == 0 {
 		return wholePercent
 	}
-	growth := ordinaryGrowth(s.liveBytes)
-	most := min(ordinaryGrowth(s.limitBytes), s.limitBytes/busyLimitDivisor)
+	growth := ordinaryGrowth(s.LiveBytes)
+	most := min(ordinaryGrowth(s.LimitBytes), s.LimitBytes/busyLimitDivisor)
 	growth = max(growth, min(growth+additionalBytes, most))
-	return int(growth * wholePercent / s.liveBytes)
-}
-
-// liveScannedBytes returns a lower bound. If garbage counted, it would raise the goal as fast as it fills the heap.
-func (s heapStats) liveScannedBytes() uint64 {
-	newBytes := s.objectBytes - min(s.objectBytes, s.liveBytes)
-	return s.scannedBytes - min(s.scannedBytes, newBytes)
+	return int(growth * wholePercent / s.LiveBytes)
 }
 
 // ordinaryGrowth returns the bytes by which a heap may grow between collections.
-func ordinaryGrowth(liveBytes uint64) uint64 {
+func ordinaryGrowth(liveBytes int64) int64 {
 	return min(liveBytes, smallHeap+liveBytes/growthDivisor)
 }

@@ -4,13 +4,15 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/memstats"
 )
 
 func TestHeapTracker_LowersGCPercent(t *testing.T) {
 	t.Parallel()
-	for liveMiB, want := range map[uint64]int{0: 100, 10: 100, 32: 100, 64: 56, 400: 14, 4096: 7} {
+	for liveMiB, want := range map[int64]int{0: 100, 10: 100, 32: 100, 64: 56, 400: 14, 4096: 7} {
 		var h heapTracker
-		if got, shrunk := h.observe(heapStats{liveBytes: liveMiB << 20}); got != want || shrunk {
+		if got, shrunk := h.observe(memstats.Stats{LiveBytes: liveMiB << 20}); got != want || shrunk {
 			t.Errorf("%d MiB: GOGC %d, fallen %v, want %d", liveMiB, got, shrunk, want)
 		}
 	}
@@ -20,10 +22,10 @@ func TestHeapTracker_ReleasesOncePerDrop(t *testing.T) {
 	t.Parallel()
 	var h heapTracker
 	for i, ticker := range []struct {
-		liveMiB uint64
+		liveMiB int64
 		shrunk  bool
 	}{{400, false}, {300, false}, {150, true}, {150, false}, {100, false}, {60, true}, {20, false}} {
-		if _, shrunk := h.observe(heapStats{liveBytes: ticker.liveMiB << 20}); shrunk != ticker.shrunk {
+		if _, shrunk := h.observe(memstats.Stats{LiveBytes: ticker.liveMiB << 20}); shrunk != ticker.shrunk {
 			t.Errorf("look %d, at %d MiB: fallen %v", i, ticker.liveMiB, shrunk)
 		}
 	}
@@ -32,7 +34,7 @@ func TestHeapTracker_ReleasesOncePerDrop(t *testing.T) {
 func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		liveMiB, garbageMiB, scannedMiB, limitMiB uint64
+		liveMiB, garbageMiB, scannedMiB, limitMiB int64
 		busy, ordinary                            int
 	}{
 		"large node":  {liveMiB: 128, scannedMiB: 64, limitMiB: 4096, busy: 131, ordinary: 31},
@@ -42,15 +44,15 @@ func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 		"no pointers": {liveMiB: 128, limitMiB: 4096, busy: 31, ordinary: 31},
 	} {
 		var h heapTracker
-		stats := heapStats{
-			liveBytes: c.liveMiB << 20, scannedBytes: c.scannedMiB << 20, limitBytes: c.limitMiB << 20,
-			objectBytes: (c.liveMiB + c.garbageMiB) << 20, gcTime: 100 * time.Millisecond,
+		stats := memstats.Stats{
+			LiveBytes: c.liveMiB << 20, ScannableBytes: c.scannedMiB << 20, LimitBytes: c.limitMiB << 20,
+			ObjectBytes: (c.liveMiB + c.garbageMiB) << 20, GCTime: 100 * time.Millisecond,
 		}
 		for poll := range busyPolls {
 			if got, _ := h.observe(stats); got != c.busy {
 				t.Errorf("%s: GOGC is %d at poll %d, want %d", name, got, poll, c.busy)
 			}
-			stats.gcTime += time.Millisecond
+			stats.GCTime += time.Millisecond
 		}
 		if got, _ := h.observe(stats); got != c.ordinary {
 			t.Errorf("%s: GOGC is %d afterwards, want %d", name, got, c.ordinary)
@@ -61,9 +63,9 @@ func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 func TestHeapTracker_KeepsHeadroomWhileGarbageHidesScannedBytes(t *testing.T) {
 	t.Parallel()
 	var h heapTracker
-	stats := heapStats{liveBytes: 128 << 20, scannedBytes: 64 << 20, limitBytes: 4096 << 20, gcTime: time.Second}
+	stats := memstats.Stats{LiveBytes: 128 << 20, ScannableBytes: 64 << 20, LimitBytes: 4096 << 20, GCTime: time.Second}
 	want, _ := h.observe(stats)
-	stats.objectBytes = 2 * stats.liveBytes
+	stats.ObjectBytes = 2 * stats.LiveBytes
 	if got, _ := h.observe(stats); got != want {
 		t.Errorf("got GOGC %d, want %d as without the garbage", got, want)
 	}

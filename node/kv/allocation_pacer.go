@@ -2,12 +2,12 @@ package kv
 
 import (
 	"context"
-	"runtime/metrics"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/memstats"
 )
 
 const (
@@ -15,33 +15,9 @@ const (
 	allowancePerCycleBytes = 16 << 20
 	// maxCycleWait ends the wait for a collection. None may be running, if the live heap alone exceeds the limit.
 	maxCycleWait = 500 * time.Millisecond
-	// heapPollInterval is the longest time for which a heapState is used. One processor allocates a few MiB in it.
+	// heapPollInterval is the longest time for which the statistics are used. One processor allocates a few MiB in it.
 	heapPollInterval = 2 * time.Millisecond
 )
-
-// heapState describes the memory of the process.
-type heapState struct {
-	exceedsLimit   bool   // Go's soft memory limit
-	cycles         uint64 // finished garbage collections
-	allocatedBytes uint64 // since the start
-}
-
-func readHeapState() heapState {
-	samples := []metrics.Sample{
-		{Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/released:bytes"},
-		{Name: "/memory/classes/heap/free:bytes"},
-		{Name: "/gc/gomemlimit:bytes"},
-		{Name: "/gc/cycles/total:gc-cycles"},
-		{Name: "/gc/heap/allocs:bytes"},
-	}
-	metrics.Read(samples)
-	usedBytes := samples[0].Value.Uint64() - samples[1].Value.Uint64() - samples[2].Value.Uint64()
-	return heapState{
-		exceedsLimit: usedBytes > samples[3].Value.Uint64(),
-		cycles:       samples[4].Value.Uint64(), allocatedBytes: samples[5].Value.Uint64(),
-	}
-}
 
 // allocationPacer keeps long computations from outrunning the garbage collector. Go's memory limit is soft: the runtime
 // gives the collector at most half of the processors, and lets the heap grow instead. So while the process exceeds that
@@ -49,18 +25,18 @@ func readHeapState() heapState {
 //
 // Go counts allocations only for the whole process. A flow is charged all that occur during its computations.
 type allocationPacer struct {
-	read    func() heapState
+	read    func() memstats.Stats
 	started time.Time
-	// fitsUntil is the end of the last heapState within the limit, as a time.Duration since started.
+	// fitsUntil is the end of the last statistics within the limit, as a time.Duration since started.
 	fitsUntil atomic.Int64
 
 	mu      sync.Mutex
-	cycles  uint64            // heapState.cycles during the charges
-	charged map[string]uint64 // bytes by flow
+	cycles  uint64           // memstats.Stats.GCCycles during the charges
+	charged map[string]int64 // bytes by flow
 }
 
-func newAllocationPacer(read func() heapState) *allocationPacer {
-	return &allocationPacer{read: read, started: time.Now(), charged: map[string]uint64{}}
+func newAllocationPacer(read func() memstats.Stats) *allocationPacer {
+	return &allocationPacer{read: read, started: time.Now(), charged: map[string]int64{}}
 }
 
 // begin waits until flow may start a computation. The caller must call end after it. begin returns
@@ -73,11 +49,11 @@ func (p *allocationPacer) begin(ctx context.Context, flow string) (end func(), e
 			return func() {}, nil
 		}
 		before := p.read()
-		if !before.exceedsLimit {
+		if !before.ExceedsLimit() {
 			p.fitsUntil.Store(int64(now + heapPollInterval))
 			return func() {}, nil
 		}
-		if now >= giveUpAt || p.hasAllowance(flow, before.cycles) {
+		if now >= giveUpAt || p.hasAllowance(flow, before.GCCycles) {
 			return func() { p.charge(flow, before) }, nil
 		}
 		select {
@@ -95,13 +71,13 @@ func (p *allocationPacer) hasAllowance(flow string, cycles uint64) bool {
 }
 
 // charge counts the allocations since before towards the current collection.
-func (p *allocationPacer) charge(flow string, before heapState) {
+func (p *allocationPacer) charge(flow string, before memstats.Stats) {
 	after := p.read()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if after.cycles > p.cycles {
-		p.cycles = after.cycles
+	if after.GCCycles > p.cycles {
+		p.cycles = after.GCCycles
 		clear(p.charged)
 	}
-	p.charged[flow] += after.allocatedBytes - before.allocatedBytes
+	p.charged[flow] += after.AllocatedBytes - before.AllocatedBytes
 }

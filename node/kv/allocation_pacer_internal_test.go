@@ -7,22 +7,27 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/memstats"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// fakeHeap is a heapState that a test changes.
+// fakeHeap holds statistics that a test changes.
 type fakeHeap struct {
 	mu    sync.Mutex
-	state heapState
+	state memstats.Stats
 }
 
-func (h *fakeHeap) read() heapState {
+func newHeapAboveLimit() *fakeHeap {
+	return &fakeHeap{state: memstats.Stats{LimitBytes: 1, UsedBytes: 2}}
+}
+
+func (h *fakeHeap) read() memstats.Stats {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.state
 }
 
-func (h *fakeHeap) change(edit func(*heapState)) {
+func (h *fakeHeap) change(edit func(*memstats.Stats)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	edit(&h.state)
@@ -37,7 +42,7 @@ func compute(t *testing.T, p processors, heap *fakeHeap, flow string) time.Durat
 		t.Fatal(err)
 	}
 	defer release()
-	heap.change(func(s *heapState) { s.allocatedBytes += allowancePerCycleBytes })
+	heap.change(func(s *memstats.Stats) { s.AllocatedBytes += allowancePerCycleBytes })
 	return time.Since(began)
 }
 
@@ -45,15 +50,15 @@ func TestAllocationPacer_WaitsForCollectionAboveLimit(t *testing.T) {
 	t.Parallel()
 	const changeAfter = 101 * time.Millisecond
 	for name, c := range map[string]struct {
-		change func(*heapState)
+		change func(*memstats.Stats)
 		want   time.Duration
 	}{
-		"the collection ends": {func(s *heapState) { s.cycles++ }, changeAfter + heapPollInterval/2},
-		"memory is freed":     {func(s *heapState) { s.exceedsLimit = false }, changeAfter + heapPollInterval/2},
-		"no collection":       {func(*heapState) {}, maxCycleWait},
+		"the collection ends": {func(s *memstats.Stats) { s.GCCycles++ }, changeAfter + heapPollInterval/2},
+		"memory is freed":     {func(s *memstats.Stats) { s.UsedBytes = 0 }, changeAfter + heapPollInterval/2},
+		"no collection":       {func(*memstats.Stats) {}, maxCycleWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			heap := &fakeHeap{state: heapState{exceedsLimit: true}}
+			heap := newHeapAboveLimit()
 			p := newProcessors(heap.read)
 			if waited := compute(t, p, heap, "flood") + compute(t, p, heap, "shop"); waited > 0 {
 				t.Errorf("%s: the first computations of two flows waited %v", name, waited)
@@ -83,7 +88,7 @@ func TestAllocationPacer_DelaysNothingWithinLimit(t *testing.T) {
 func TestAllocationPacer_TimeoutFreesSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		heap := &fakeHeap{state: heapState{exceedsLimit: true}}
+		heap := newHeapAboveLimit()
 		p := newProcessors(heap.read)
 		compute(t, p, heap, "flood")
 		for range 1000 { // more than any machine has slots
@@ -94,7 +99,7 @@ func TestAllocationPacer_TimeoutFreesSlot(t *testing.T) {
 				t.Fatalf("got %v, want overloaded", err)
 			}
 		}
-		heap.change(func(s *heapState) { s.cycles++ })
+		heap.change(func(s *memstats.Stats) { s.GCCycles++ })
 		if waited := compute(t, p, heap, "flood"); waited > 0 {
 			t.Errorf("waited %v after the collection", waited)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/memstats"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 )
 
@@ -60,7 +61,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
 		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
-		processors:  newProcessors(readHeapState), quickSlots: newSlotPools(newQuickSlots),
+		processors:  newProcessors(memstats.Read), quickSlots: newSlotPools(newQuickSlots),
 		expensiveSlots: newSlotPools(newExpensiveSlots), ownerSlots: newOwnerSlots(), replyBudget: newReplyBudget(),
 		background: background, ownerBacklog: newOwnerBacklog(background, c.Logger),
 		contendedKeys: newContendedKeys(), attemptLimit: newAttemptLimit(),

@@ -5,6 +5,7 @@ import (
 	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
+	"github.com/hydrastore/hydrastore/internal/memstats"
 )
 
 // The kinds of long computations. They take turns within an application's processors.
@@ -31,7 +32,7 @@ type processors struct {
 	pacer *allocationPacer
 }
 
-func newProcessors(readHeap func() heapState) processors {
+func newProcessors(readHeap func() memstats.Stats) processors {
 	slots := max(1, runtime.GOMAXPROCS(0)/2)
 	return processors{
 		slots: fairqueue.NewFlowLimit(slots, longComputations).WithTimeSlices(), pacer: newAllocationPacer(readHeap),

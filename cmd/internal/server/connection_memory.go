@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/internal/memstats"
 	"github.com/hydrastore/hydrastore/internal/socketbudget"
 )
 
@@ -53,7 +54,7 @@ type connectionMemory struct {
 	maxRedisBytes atomic.Int64
 
 	// Used only by run.
-	cycles         uint64 // liveMemory.cycles of shortfallBytes
+	cycles         uint64 // memstats.Stats.GCCycles of shortfallBytes
 	shortfallBytes int64  // by which the rest of the process has exceeded its reserve
 }
 
@@ -81,7 +82,7 @@ func (m *connectionMemory) run(ctx context.Context, port httpPort, dataBytes fun
 	ticker := time.NewTicker(connectionLimitsInterval)
 	defer ticker.Stop()
 	for {
-		m.adjustLimits(port, dataBytes(), readLiveMemory())
+		m.adjustLimits(port, dataBytes(), memstats.Read())
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -92,11 +93,11 @@ func (m *connectionMemory) run(ctx context.Context, port httpPort, dataBytes fun
 
 // adjustLimits divides the room, less a shortfall. The Redis side gives up as much as half of its share for that. The
 // HTTP port keeps half of the room, because the largest other buffers are those of the Redis port.
-func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, live liveMemory) {
+func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, process memstats.Stats) {
 	roomBytes := m.node.connectionRoomBeside(dataBytes)
 	httpBytes := int64(port.OpenConnections()) * m.bytesPerHTTP
 	redisBytes := m.redis.Bytes()
-	m.updateShortfall(live, roomBytes-httpBytes-redisBytes)
+	m.updateShortfall(process, roomBytes-httpBytes-redisBytes)
 
 	maxRedisBytes := shareOfRoom(roomBytes, httpBytes)
 	maxRedisBytes -= min(m.shortfallBytes, maxRedisBytes/2)
@@ -106,16 +107,14 @@ func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, live liv
 
 // updateShortfall compares the spare memory with what the unused room needs, plus a 32nd of the memory for garbage. The
 // reserve does not cover all other buffers at once.
-func (m *connectionMemory) updateShortfall(live liveMemory, unusedRoomBytes int64) {
-	if live.cycles == m.cycles { // live still includes the connections that were evicted since that collection
+func (m *connectionMemory) updateShortfall(process memstats.Stats, unusedRoomBytes int64) {
+	if process.GCCycles == m.cycles { // the live heap still includes the connections that were evicted since
 		return
 	}
 	neededBytes := unusedRoomBytes + int64(m.node)/32
-	m.shortfallBytes = 0
-	if neededBytes > live.spareBytes {
-		m.shortfallBytes = neededBytes - live.spareBytes
-	}
-	m.cycles = live.cycles
+	spareBytes := min(process.SpareBytes(), int64(m.node)) // without a limit, the difference could overflow
+	m.shortfallBytes = max(0, neededBytes-spareBytes)
+	m.cycles = process.GCCycles
 }
 
 func (m *connectionMemory) metrics() []prometheus.Collector {

@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"math"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/memstats"
 )
 
 // fakeHTTPPort remembers its limit.
@@ -34,7 +36,7 @@ func TestConnectionMemory_PortsShareRoomBesideData(t *testing.T) {
 		m := newConnectionMemory(nodeMemoryBytes(c.memoryMiB<<20), !c.isPlain, slog.New(slog.DiscardHandler))
 		m.redis.Open(nil).Charge(c.redisMiB << 20)
 		port := &fakeHTTPPort{open: c.openHTTP}
-		m.adjustLimits(port, c.dataMiB<<20, liveMemory{cycles: 1, spareBytes: math.MaxInt64})
+		m.adjustLimits(port, c.dataMiB<<20, memstats.Stats{GCCycles: 1, LimitBytes: math.MaxInt64})
 		if redisMiB := m.maxRedisBytes.Load() >> 20; port.limit != c.wantHTTP || redisMiB != c.wantRedisMiB {
 			t.Errorf("%s: got %d HTTP connections and %d MiB for Redis, want %d and %d",
 				name, port.limit, redisMiB, c.wantHTTP, c.wantRedisMiB)
@@ -61,12 +63,21 @@ func TestConnectionMemory_RoomShrinksWithSpareMemory(t *testing.T) {
 	} {
 		account.Charge(step.chargeMiB << 20)
 		port := &fakeHTTPPort{}
-		m.adjustLimits(port, fullBytes, liveMemory{cycles: step.cycles, spareBytes: step.spareMiB << 20})
+		m.adjustLimits(port, fullBytes, withSpare(step.cycles, step.spareMiB))
 		if got := m.maxRedisBytes.Load() >> 20; got != step.wantMiB {
 			t.Errorf("%s: got %d MiB, want %d", step.name, got, step.wantMiB)
 		}
 		if port.limit < 853 {
 			t.Errorf("%s: got %d HTTP connections, want at least those of half the room", step.name, port.limit)
 		}
+	}
+}
+
+// withSpare returns the statistics of a process that is spareMiB below its memory limit.
+func withSpare(cycles uint64, spareMiB int64) memstats.Stats {
+	const limitBytes = 896 << 20
+	liveBytes := limitBytes - spareMiB<<20
+	return memstats.Stats{
+		GCCycles: cycles, LimitBytes: limitBytes, UsedBytes: liveBytes, ObjectBytes: liveBytes, LiveBytes: liveBytes,
 	}
 }

@@ -2,11 +2,11 @@ package server
 
 import (
 	"log/slog"
-	"runtime/metrics"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/internal/memstats"
 	"github.com/hydrastore/hydrastore/internal/socketbudget"
 )
 
@@ -16,7 +16,8 @@ func (m nodeMemoryBytes) newSocketBudget(logger *slog.Logger) *socketbudget.Budg
 	if bytes, err := memlimit.FromSystem(); err == nil && bytes > 0 {
 		physicalBytes = int64(bytes)
 	}
-	return socketbudget.New(func() int64 { return m.maxSocketBytes(runtimeBytes(), physicalBytes) }, logger)
+	maxBytes := func() int64 { return m.maxSocketBytes(memstats.Read().MappedBytes, physicalBytes) }
+	return socketbudget.New(maxBytes, logger)
 }
 
 // maxSocketBytes returns half of the memory that the process does not use, and at least a sixteenth of the node's. The
@@ -25,13 +26,6 @@ func (m nodeMemoryBytes) newSocketBudget(logger *slog.Logger) *socketbudget.Budg
 func (m nodeMemoryBytes) maxSocketBytes(usedBytes, physicalBytes int64) int64 {
 	unusedBytes := int64(m) - usedBytes
 	return min(max(unusedBytes/2, int64(m)/16), physicalBytes/16)
-}
-
-// runtimeBytes returns the memory of the process, as GOMEMLIMIT counts it.
-func runtimeBytes() int64 {
-	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(samples)
-	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
 }
 
 func newSocketEvictionsCounter(b *socketbudget.Budget) prometheus.Collector {
