@@ -158,7 +158,8 @@ func TestSlowReader_IsClosedEarlyOverBudget(t *testing.T) {
 
 func TestSlowReaders_AreClosedAtOnceFarOverBudget(t *testing.T) {
 	t.Parallel()
-	h := start(t, smallBudget, noWriteTimeout)
+	// One reply of 20 MB exceeds the application's share and half of the budget, but not all of it.
+	h := start(t, smallBudget, noWriteTimeout, func(c *redis.Config) { c.MaxHeldBytes = 32 << 20 })
 	first := h.open()
 	want := first.requestHugeReply()
 	h.open().requestHugeReply()

@@ -136,16 +136,23 @@ func TestLimits_KeyGetsShareOfMemory(t *testing.T) {
 	memory := socketbudget.NewHeap(maxBytes.Load, slog.New(slog.DiscardHandler))
 	go memory.Run(t.Context())
 	n := startNode(t, "a", func(c *sentinel.Config) { c.Connections.Memory = memory })
-	withKey := n.dial()
-	withKey.want("AUTH "+n.applicationKey(), "+OK")
-	const keyless, connBytes = 40, 32 << 10
+	const withKey, keyless, connBytes = 8, 40, 32 << 10
+	key := n.applicationKey()
+	var pool []*client
+	for range withKey {
+		c := n.dial()
+		c.want("AUTH "+key, "+OK")
+		pool = append(pool, c)
+	}
 	for range keyless {
 		n.dial().want("PING", "+PONG")
 	}
-	testutil.Eventually(t, "the end of all writes", func() bool { return memory.Bytes() == (keyless+1)*connBytes })
-	maxBytes.Store(3 * connBytes)
+	testutil.Eventually(t, "the end of all writes", func() bool { return memory.Bytes() == (withKey+keyless)*connBytes })
+	maxBytes.Store(3 * withKey * connBytes)
 	testutil.Eventually(t, "the evictions", func() bool { return memory.Bytes() <= maxBytes.Load() })
-	withKey.want("PING", "+PONG")
+	for _, c := range pool {
+		c.want("PING", "+PONG")
+	}
 }
 
 func TestLimits_EvictionCancelsLogin(t *testing.T) {
