@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/memstats"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
 const (
@@ -29,6 +30,7 @@ type allocationPacer struct {
 	started time.Time
 	// fitsUntil is the end of the last statistics within the limit, as a time.Duration since started.
 	fitsUntil atomic.Int64
+	waited    atomic.Int64 // the sum of all waits, as a time.Duration
 
 	mu      sync.Mutex
 	cycles  uint64           // memstats.Stats.GCCycles during the charges
@@ -58,10 +60,17 @@ func (p *allocationPacer) begin(ctx context.Context, flow string) (end func(), e
 		}
 		select {
 		case <-time.After(heapPollInterval):
+			p.waited.Add(int64(time.Since(p.started) - now))
 		case <-ctx.Done():
 			return nil, fairqueue.ErrOverloaded(longComputations)
 		}
 	}
+}
+
+func (p *allocationPacer) collect(out metric.SampleWriter) {
+	out.Counter("allocation_wait_seconds_total",
+		"Time for which scripts and large commands waited for the garbage collector, above Go's memory limit.",
+		time.Duration(p.waited.Load()).Seconds())
 }
 
 func (p *allocationPacer) hasAllowance(flow string, cycles uint64) bool {

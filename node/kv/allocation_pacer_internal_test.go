@@ -67,6 +67,9 @@ func TestAllocationPacer_WaitsForCollectionAboveLimit(t *testing.T) {
 			if waited := compute(t, p, heap, "flood"); waited != c.want {
 				t.Errorf("%s: waited %v, want %v", name, waited, c.want)
 			}
+			if got := time.Duration(p.pacer.waited.Load()); got != c.want {
+				t.Errorf("%s: counted a wait of %v, want %v", name, got, c.want)
+			}
 		})
 	}
 }

@@ -9,11 +9,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/memstats"
 	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
 // Config configures a Service. All fields are required.
@@ -69,6 +72,11 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
 		},
 	}
+}
+
+// Collectors returns the metrics of the Service.
+func (s *Service) Collectors() []prometheus.Collector {
+	return []prometheus.Collector{metric.CollectorFunc(s.processors.pacer.collect)}
 }
 
 // Close stops the work that continues after replies, and waits for it.

@@ -158,7 +158,7 @@ func New(c Config) *Services {
 	var backupMetrics metric.Set
 	s.Manager = newBackups(c, base, authorizer, &backupMetrics)
 	s.collectors = slices.Concat(base.Collectors(), passwords.Collectors(), keys.Collectors(),
-		s.Sessions.Collectors(), s.Admin.Collectors(), s.Hub.Collectors(), backupMetrics)
+		s.Sessions.Collectors(), s.Admin.Collectors(), s.Hub.Collectors(), s.kv.Collectors(), backupMetrics)
 	return s
 }
 
