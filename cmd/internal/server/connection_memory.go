@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,13 +54,12 @@ type connectionMemory struct {
 	// maxRedisBytes is stored by run, so that the limit holds while a restore locks the state.
 	maxRedisBytes atomic.Int64
 
-	// Used only by run.
-	cycles         uint64 // memstats.Stats.GCCycles of shortfallBytes
-	shortfallBytes int64  // by which the rest of the process has exceeded its reserve
+	shortfall memoryShortfall // used only by run
 }
 
 func newConnectionMemory(node nodeMemoryBytes, hasTLS bool, logger *slog.Logger) *connectionMemory {
 	m := &connectionMemory{node: node, bytesPerHTTP: httpConnectionBytes}
+	m.shortfall.collect = func() { go runtime.GC() }
 	if hasTLS {
 		m.bytesPerHTTP += tlsBufferBytes
 	}
@@ -97,24 +97,14 @@ func (m *connectionMemory) adjustLimits(port httpPort, dataBytes int64, process 
 	roomBytes := m.node.connectionRoomBeside(dataBytes)
 	httpBytes := int64(port.OpenConnections()) * m.bytesPerHTTP
 	redisBytes := m.redis.Bytes()
-	m.updateShortfall(process, roomBytes-httpBytes-redisBytes)
+	unusedRoomBytes := roomBytes - httpBytes - redisBytes
+	garbageBytes := int64(m.node) / 32
+	shortfallBytes := m.shortfall.update(process, unusedRoomBytes+garbageBytes)
 
 	maxRedisBytes := shareOfRoom(roomBytes, httpBytes)
-	maxRedisBytes -= min(m.shortfallBytes, maxRedisBytes/2)
+	maxRedisBytes -= min(shortfallBytes, maxRedisBytes/2)
 	m.maxRedisBytes.Store(min(maxRedisBytes, m.node.maxRedisConnectionBytes()))
-	port.LimitConnections(int(shareOfRoom(roomBytes, redisBytes+m.shortfallBytes) / m.bytesPerHTTP))
-}
-
-// updateShortfall compares the spare memory with what the unused room needs, plus a 32nd of the memory for garbage. The
-// reserve does not cover all other buffers at once.
-func (m *connectionMemory) updateShortfall(process memstats.Stats, unusedRoomBytes int64) {
-	if process.GCCycles == m.cycles { // the live heap still includes the connections that were evicted since
-		return
-	}
-	neededBytes := unusedRoomBytes + int64(m.node)/32
-	spareBytes := min(process.SpareBytes(), int64(m.node)) // without a limit, the difference could overflow
-	m.shortfallBytes = max(0, neededBytes-spareBytes)
-	m.cycles = process.GCCycles
+	port.LimitConnections(int(shareOfRoom(roomBytes, redisBytes+shortfallBytes) / m.bytesPerHTTP))
 }
 
 func (m *connectionMemory) metrics() []prometheus.Collector {
