@@ -13,6 +13,8 @@ type Queue[K comparable, T any] struct {
 	root  flow[K, T]
 	count int
 	rate  serviceRate
+
+	lastBatchHadLargeItem bool // see NextBatch
 }
 
 // Item is a request in a Queue.

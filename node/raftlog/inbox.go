@@ -218,8 +218,8 @@ func (in *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	var load batching.Load
-	mayEnter := func(group string) bool { return in.holds[batching.HoldGroup(group)] == 0 }
-	for next := in.queue.NextInGroup(mayEnter); next != nil; next = in.queue.NextInGroup(mayEnter) {
+	mayEnter := func(s *batchSubmission) bool { return in.holds[batching.HoldGroup(s.group)] == 0 }
+	for next := range in.queue.NextBatch(mayEnter) {
 		load = load.Add(next.Value.load)
 		if len(items) > 0 && !in.limits.FitsBatch(load) {
 			break
