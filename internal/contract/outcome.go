@@ -16,11 +16,12 @@ const ElectionRetryAfter = time.Second
 // wait for the whole backlog and fail. An idle node confirms its data several times a second.
 const CaughtUpAge = time.Second
 
-// ErrNoQuorum reports that a read or write reached no quorum. It was not applied.
+// ErrNoQuorum reports that a read or write reached no quorum. It was not applied. Its message also fits an external
+// store, because most callers do not know which log they use.
 func ErrNoQuorum() *session.Error {
 	return &session.Error{
 		Code: session.CodeNoQuorum, RetryAfter: ElectionRetryAfter,
-		Message: "no majority of the cluster's nodes could be reached in time; nothing was changed",
+		Message: "a majority of the nodes, or the external store, could not be reached in time; nothing was changed",
 	}
 }
 
