@@ -15,6 +15,7 @@ type Batch struct {
 	groups      []batchPart
 	started     time.Time
 	interrupted bool
+	isOverflow  bool // see maxOverflowBatches
 }
 
 // batchPart is the load of one group's commands in a batch.
@@ -51,8 +52,12 @@ func (b *Batch) costOf(group string) time.Duration {
 	return 0
 }
 
-// Group returns the group of flows that has the largest part in the batch. The leader charges the batch to it.
+// Group returns the group to which the leader charges the batch: that of its commands, or one for all overflow batches.
+// If Limits.BatchesInFlight is 1, groups share that batch, and Group returns the one with the largest part.
 func (b *Batch) Group() string {
+	if b.isOverflow {
+		return groupOverflow
+	}
 	byCost := func(x, y batchPart) int { return cmp.Compare(x.load.Cost(), y.load.Cost()) }
 	return slices.MaxFunc(b.groups, byCost).group
 }

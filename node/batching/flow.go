@@ -24,6 +24,7 @@ const (
 	groupRevalidations = "revalidations" // in no queue; see RevalidationFlow
 	groupCluster       = "cluster"       // the nodes' own writes, such as queued touches, and those of operators
 	groupBackground    = "background"    // the nodes' writes that an application causes: incidents and reclassification
+	groupOverflow      = "overflow"      // only at the leader; see maxOverflowBatches
 	groupExpensive     = "expensive"     // see WithExtraWork
 )
 

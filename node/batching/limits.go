@@ -2,11 +2,13 @@ package batching
 
 // Limits bounds what a CommandOutbox queues and sends. All numbers must be positive.
 type Limits struct {
-	QueueCommands   int // queued commands; beyond it, the largest flow gives way
-	QueueBytes      int // total size of queued commands
-	BatchCommands   int // commands in one batch
-	BatchBytes      int // bytes in one batch; a single command has at most MaxCommandBytes
-	BatchesInFlight int // concurrent batches, of which one group of flows gets half; the next one fills meanwhile
+	QueueCommands int // queued commands; beyond it, the largest flow gives way
+	QueueBytes    int // total size of queued commands
+	BatchCommands int // commands in one batch
+	BatchBytes    int // bytes in one batch; a single command has at most MaxCommandBytes
+	// BatchesInFlight limits the concurrent batches, of which one group of flows gets half. If it is above 1, the small
+	// commands of further groups get two more.
+	BatchesInFlight int
 }
 
 // MaxCommandBytes returns the maximum size of a command: three quarters of a batch. The largest commands that must fit

@@ -31,6 +31,9 @@ func (l Load) sub(other Load) Load {
 	return Load{Commands: l.Commands - other.Commands, Bytes: l.Bytes - other.Bytes, Work: l.Work - other.Work}
 }
 
+// IsLong reports whether the load exceeds MaxEntryWork. It is then one command, which takes an entry of its own.
+func (l Load) IsLong() bool { return l.Work > MaxEntryWork }
+
 // Cost returns the estimated time for which the load occupies the log. Fair shares are measured in it.
 func (l Load) Cost() time.Duration {
 	return time.Duration(l.Commands)*costPerCommand + time.Duration(l.Bytes)*costPerByte + l.Work

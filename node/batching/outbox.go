@@ -180,7 +180,7 @@ func (o *CommandOutbox) Hold(group string) (release func()) {
 func (o *CommandOutbox) Backlog() (batches, commands int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.scheduler.batches, o.scheduler.queue.Len()
+	return o.scheduler.total.regular + o.scheduler.total.overflow, o.scheduler.queue.Len()
 }
 
 // Close rejects new commands and waits for the pending ones. It returns false if ctx is done first.

@@ -121,48 +121,6 @@ func TestOutbox_BatchesOnlyAtLimit(t *testing.T) {
 	})
 }
 
-// Two groups wait with one command each, until a batch finishes.
-func TestOutbox_GroupsShareOnlyTheLastBatch(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		slots    int
-		inFlight []string // one batch each, of which the first finishes
-		want     int      // commands in the batch that starts then
-	}{
-		{slots: 5, inFlight: []string{"wiki", "shop", "blog", "mail"}, want: 1},
-		{slots: 1, inFlight: []string{"wiki"}, want: 2},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			limits := defaultLimits()
-			limits.BatchesInFlight = c.slots
-			sizes, commitFirst, commitRest := make(chan int, 10), make(chan struct{}), make(chan struct{})
-			o := newOutbox(limits, func(b *batching.Batch) {
-				commands := b.MarkSent()
-				sizes <- len(commands)
-				if b.Group() == c.inFlight[0] {
-					<-commitFirst
-				} else {
-					<-commitRest
-				}
-				commands.Complete(1, make([]*fsmpb.Result, len(commands)))
-			})
-			defer close(commitRest)
-			for _, group := range append(c.inFlight, "shop", "blog") {
-				go func() { _, _, _ = o.Submit(t.Context(), write(group, 10)) }()
-				synctest.Wait()
-			}
-			for range c.inFlight {
-				<-sizes
-			}
-			close(commitFirst)
-			synctest.Wait()
-			if got := <-sizes; got != c.want {
-				t.Errorf("%d slots: the next batch has %d commands, want %d", c.slots, got, c.want)
-			}
-		})
-	}
-}
-
 func TestOutbox_LargeRemovalsAreNotInGroupOfLogouts(t *testing.T) {
 	t.Parallel()
 	groups := make(chan string, 2)

@@ -8,6 +8,18 @@ import (
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
+// Busy groups can take all regular batches, and keep each for seconds at the leader. The small commands of the groups
+// that have none then share overflow batches, which the leader holds back with none of those groups.
+const (
+	maxOverflowBatches = 2 // one fills while the other commits
+	// maxOverflowCost limits one group's part of such a batch: about 200 small commands, or 50 kB.
+	maxOverflowCost = minGroupCost
+)
+
+// maxLongWork limits the work of the long commands that a node has in flight. A send window always lets one of them
+// pass, so those of many groups could wait at the leader until their outcome is unknown.
+const maxLongWork = 200 * time.Millisecond
+
 // queuedCommand is a command's place in the queue.
 type queuedCommand = fairqueue.Item[string, *pendingCommand]
 
@@ -20,12 +32,30 @@ type scheduler struct {
 	queued   Load // of the commands in queue
 	backlogs backlogTracker
 
-	batches   int                    // in flight
+	total     totalFlight
 	inFlight  map[string]groupFlight // by group; no zero values
 	windows   sendWindows
 	holds     map[string]int // by HoldGroup; no zero values. See CommandOutbox.Hold
 	roundTrip time.Duration  // of the latest batch; 0 = unknown
 	finished  time.Time      // when the latest batch ended; zero if it was interrupted
+}
+
+// totalFlight describes all batches in flight.
+type totalFlight struct {
+	regular, overflow int
+	longWork          time.Duration // of the commands that exceed MaxEntryWork
+}
+
+// add counts b n times, which is -1 at the end of its flight.
+func (f *totalFlight) add(b *Batch, n int) {
+	if b.isOverflow {
+		f.overflow += n
+		return
+	}
+	f.regular += n
+	if first := b.commands[0]; first.load().IsLong() { // it has no others beside it
+		f.longWork += time.Duration(n) * first.work
+	}
 }
 
 // groupFlight is a group's part of the batches in flight.
@@ -90,26 +120,54 @@ func (s *scheduler) reject(item *queuedCommand, err error) {
 }
 
 // startBatch takes the next batch from the queue and counts it as in flight. It returns nil if no command may leave.
-//
-// The leader holds back a batch as a whole, so groups share one only if it takes the last free slot.
 func (s *scheduler) startBatch() *Batch {
 	if s.queue.Len() == 0 {
 		return nil
 	}
 	b := &Batch{started: time.Now()}
-	free := s.limits.BatchesInFlight - s.batches
-	mayJoin := func(group string) bool {
-		if s.holds[HoldGroup(group)] > 0 {
-			return false
-		}
-		if free > 1 && len(b.groups) > 0 && b.groups[0].group != group {
-			return false
-		}
-		flight := s.inFlight[group]
-		return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(group) < s.windows.of(group)
+	switch {
+	case s.total.regular < s.limits.BatchesInFlight:
+		s.fill(b, s.mayJoin)
+	case s.limits.BatchesInFlight > 1 && s.total.overflow < maxOverflowBatches:
+		b.isOverflow = true
+		s.fill(b, s.mayJoinOverflow)
 	}
+	if len(b.commands) == 0 {
+		return nil
+	}
+	s.total.add(b, 1)
+	for i, part := range b.groups {
+		flight := s.inFlight[part.group]
+		b.groups[i].inFlight = flight.cost + part.load.Cost()
+		s.inFlight[part.group] = groupFlight{batches: flight.batches + 1, cost: b.groups[i].inFlight}
+	}
+	return b
+}
+
+// mayJoin reports whether p may be added to a regular batch. The leader holds back a batch as a whole, so groups share
+// one only if there is no other.
+func (s *scheduler) mayJoin(b *Batch, p *pendingCommand) bool {
+	isOfOtherGroup := len(b.groups) > 0 && b.groups[0].group != p.group
+	if isOfOtherGroup && s.limits.BatchesInFlight > 1 {
+		return false
+	}
+	if p.load().IsLong() && s.total.longWork >= maxLongWork {
+		return false
+	}
+	flight, free := s.inFlight[p.group], s.limits.BatchesInFlight-s.total.regular
+	return fairqueue.MayTakeSlot(flight.batches, free) && flight.cost+b.costOf(p.group) < s.windows.of(p.group)
+}
+
+// mayJoinOverflow reports whether p may be added to an overflow batch.
+func (s *scheduler) mayJoinOverflow(b *Batch, p *pendingCommand) bool {
+	return s.inFlight[p.group].batches == 0 && b.costOf(p.group)+p.load().Cost() <= maxOverflowCost
+}
+
+// fill moves commands from the queue to b, in fair order. It rejects those that must not be sent any more.
+func (s *scheduler) fill(b *Batch, mayJoin func(*Batch, *pendingCommand) bool) {
+	isEligible := func(p *pendingCommand) bool { return s.holds[HoldGroup(p.group)] == 0 && mayJoin(b, p) }
 	var load Load
-	for next := s.queue.NextInGroup(mayJoin); next != nil; next = s.queue.NextInGroup(mayJoin) {
+	for next := range s.queue.NextBatch(isEligible) {
 		p := next.Value
 		if p.isTooLate(b.started, 2*s.roundTrip) {
 			s.reject(next, errTooManyWrites())
@@ -127,24 +185,14 @@ func (s *scheduler) startBatch() *Batch {
 		s.queued = s.queued.sub(p.load())
 		b.add(p)
 	}
-	if len(b.commands) == 0 {
-		return nil
-	}
-	s.batches++
-	for i, part := range b.groups {
-		flight := s.inFlight[part.group]
-		b.groups[i].inFlight = flight.cost + part.load.Cost()
-		s.inFlight[part.group] = groupFlight{batches: flight.batches + 1, cost: b.groups[i].inFlight}
-	}
-	return b
 }
 
 // isIdle reports whether no command is queued or in flight.
-func (s *scheduler) isIdle() bool { return s.batches == 0 && s.queue.Len() == 0 }
+func (s *scheduler) isIdle() bool { return len(s.inFlight) == 0 && s.queue.Len() == 0 }
 
 // finishBatch ends the flight of a batch.
 func (s *scheduler) finishBatch(b *Batch) {
-	s.batches--
+	s.total.add(b, -1)
 	for _, p := range b.commands {
 		s.backlogs.remove(p)
 	}

@@ -32,7 +32,7 @@ func newFlowController(
 func (f *flowController) chargeEntry(ctx context.Context, items []*batchSubmission) {
 	for _, item := range items {
 		charge := f.Charge
-		if item.load.Work > batching.MaxEntryWork { // or the reads at a follower would wait for a window of these
+		if item.load.IsLong() { // or the reads at a follower would wait for a window of these
 			charge = f.ChargeAndHold
 		}
 		charge(ctx, item.group, item.load.ReplicaWork(), func(ctx context.Context) {

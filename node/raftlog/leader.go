@@ -126,7 +126,7 @@ func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 		if previous != nil {
 			awaitEither(ctx, previous, nil)
 		}
-		if items[0].load.Work > batching.MaxEntryWork {
+		if items[0].load.IsLong() {
 			l.restAfterLongEntry(ctx, items[0].group, finished)
 		} else {
 			awaitEither(ctx, finished, l.applying)
