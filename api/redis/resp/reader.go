@@ -27,7 +27,7 @@ const (
 )
 
 // ErrBuffersFull is the error for a command for which Reader.Reserve could not reserve memory.
-const ErrBuffersFull keyspace.Error = "OOM the connection buffers of this application are full; " +
+const ErrBuffersFull keyspace.Error = "OOM this application's share of the connection buffers is full; " +
 	"retry later or send less"
 
 // ProtocolError is malformed input, after which the connection closes.
