@@ -26,7 +26,8 @@ type Semaphore struct {
 	free      int
 	held      map[string]int // by flow
 	waiting   Queue[string, slotRequest]
-	contender contender // follows waiting
+	contender contender    // follows waiting
+	holds     *holdHistory // nil without WithLongHolds
 }
 
 // slotRequest is a caller that waits for a slot.
@@ -72,6 +73,13 @@ func (s *Semaphore) WithTimeSlices() *Semaphore {
 	return s
 }
 
+// WithLongHolds suits work that can hold a slot for microseconds or for seconds. After a long hold, the flows whose
+// recent holds were much shorter come first for as long. WithLongHolds returns s, and must precede all other calls.
+func (s *Semaphore) WithLongHolds() *Semaphore {
+	s.holds = &holdHistory{}
+	return s
+}
+
 // Acquire waits for a slot for a request of flow, such as an application's name. The caller must call release; further
 // calls have no effect.
 //
@@ -95,6 +103,9 @@ func (s *Semaphore) AcquireAt(ctx context.Context, path []string) (release func(
 		return nil, err
 	}
 	granted := &slot{semaphore: s, flow: path[0]}
+	if s.holds != nil {
+		granted.acquired = time.Now()
+	}
 	if from != nil && s.pause != nil {
 		granted.continueTimeSlice(from)
 	}
@@ -119,6 +130,7 @@ func (s *Semaphore) acquire(ctx context.Context, path []string) (*handover, erro
 type slot struct {
 	semaphore *Semaphore
 	flow      string
+	acquired  time.Time // zero without WithLongHolds
 	released  atomic.Bool
 
 	slice timeSlice // as earlier requests have left it
@@ -147,7 +159,16 @@ func (s *slot) release() {
 	if !s.began.IsZero() {
 		s.slice.use(time.Since(s.began))
 	}
+	if !s.acquired.IsZero() {
+		s.semaphore.addHold(s.flow, time.Since(s.acquired))
+	}
 	s.semaphore.release(s.flow, s.slice)
+}
+
+func (s *Semaphore) addHold(flow string, held time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holds.add(flow, held)
 }
 
 // takeSlotOrEnqueue returns a nil request if the caller has a slot or is not admitted.
@@ -162,7 +183,8 @@ func (s *Semaphore) takeSlotOrEnqueue(
 		return nil, true
 	}
 	admits := s.waiting.Admits
-	if s.held[flow] > 0 { // it gets its own slots back, however long other flows keep theirs
+	getsOwnSlotsBack := s.held[flow] > 0 // however long other flows keep theirs
+	if getsOwnSlotsBack || s.holds.passesOthers(flow) {
 		admits = s.waiting.admitsAtGroupRate
 	}
 	if !s.admitsAll && !admits(ctx, path, slotCost) {
@@ -211,7 +233,7 @@ func (s *Semaphore) release(flow string, slice timeSlice) {
 	if s.held[flow] == 0 {
 		delete(s.held, flow)
 	}
-	for next := s.waiting.NextInGroup(s.mayRunLocked); next != nil; next = s.waiting.NextInGroup(s.mayRunLocked) {
+	for next := s.nextLocked(); next != nil; next = s.nextLocked() {
 		s.waiting.Serve(next)
 		s.takeSlotLocked(next.Value.flow)
 		backlog := int(s.waiting.groupCost(next.Value.flow) / slotCost)
@@ -219,6 +241,20 @@ func (s *Semaphore) release(flow string, slice timeSlice) {
 		close(next.Value.granted)
 	}
 	s.contender.update(s.waiting.Len())
+}
+
+// nextLocked returns the request that gets a free slot, or nil.
+func (s *Semaphore) nextLocked() *Item[string, slotRequest] {
+	if !s.holds.isPreferring() {
+		return s.waiting.NextInGroup(s.mayRunLocked)
+	}
+	for _, comesFirst := range []func(flow string) bool{s.holds.isKnownShort, s.holds.isShort} {
+		mayPass := func(flow string) bool { return comesFirst(flow) && s.mayRunLocked(flow) }
+		if next := s.waiting.NextInGroup(mayPass); next != nil {
+			return next
+		}
+	}
+	return s.waiting.NextInGroup(s.mayRunLocked)
 }
 
 // startWithoutSlot ends the wait of the next n requests, or of all if there are fewer. c reduces n.

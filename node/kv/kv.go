@@ -63,13 +63,14 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	background := newBackgroundTasks()
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
-		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes),
+		decodeSlots: fairqueue.NewSemaphore(maxLargeDecodes, largeDecodes).WithLongHolds(),
 		processors:  newProcessors(memstats.Read), quickSlots: newSlotPools(newQuickSlots),
 		expensiveSlots: newSlotPools(newExpensiveSlots), ownerSlots: newOwnerSlots(), replyBudget: newReplyBudget(),
 		background: background, ownerBacklog: newOwnerBacklog(background, c.Logger),
 		contendedKeys: newContendedKeys(), attemptLimit: newAttemptLimit(),
 		scriptQueues: scriptQueues{
-			slots: fairqueue.NewSemaphore(maxRunningScripts, "scripts"), byName: map[scriptQueueName]*scriptQueue{},
+			slots:  fairqueue.NewSemaphore(maxRunningScripts, "scripts").WithLongHolds(),
+			byName: map[scriptQueueName]*scriptQueue{},
 		},
 	}
 }

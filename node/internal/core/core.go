@@ -47,7 +47,7 @@ type Core struct {
 func New(c Config, m *fsm.Machine, l Log) *Core {
 	core := &Core{
 		config: c, fsm: m, log: l, touches: newTouchQueue(),
-		largeCommands: fairqueue.NewSemaphore(fsm.MaxStagedPerNode, "large writes"),
+		largeCommands: fairqueue.NewSemaphore(fsm.MaxStagedPerNode, "large writes").WithLongHolds(),
 		querySlots:    newQuerySlots(), shed: newShedCounts(c.Logger),
 	}
 	core.freshData = core.newFreshnessPoller()
