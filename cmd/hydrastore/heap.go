@@ -30,6 +30,14 @@ const (
 	busyLimitDivisor = 10
 )
 
+// A stack costs far more to scan than as many bytes of the heap: about 8 µs for a connection. So a busy node with
+// thousands of connections may also use a part of its plentiful memory, which is that beyond minFreeBytes.
+const (
+	stackGrowth      = 64 // for each scanned byte of the stacks
+	minFreeBytes     = 256 << 20
+	plentifulDivisor = 3
+)
+
 // tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
 // sessions have ended, and starts long collections early (gcTrigger). It does nothing if GOGC is set.
 func tuneGC(ctx context.Context) {
@@ -105,20 +113,33 @@ func (h *heapTracker) observe(s memstats.Stats) (gcPercent int, shrunk bool) {
 	if h.busyPollsLeft == 0 {
 		h.busyScannedBytes = 0
 	}
-	return gcPercentFor(s, scannedGrowth*h.busyScannedBytes), shrunk
+	growth := ordinaryGrowth(s.LiveBytes)
+	if h.busyPollsLeft > 0 {
+		growth = max(growth, growthForPointers(s, h.busyScannedBytes), growthForStacks(s))
+	}
+	return gcPercentFor(s, growth), shrunk
 }
 
 const wholePercent = 100
 
-// gcPercentFor allows for the ordinary growth, and for as much of the additional one as the limits permit.
-func gcPercentFor(s memstats.Stats, additionalBytes int64) int {
+// gcPercentFor returns the GOGC value with which the heap grows by growthBytes between collections.
+func gcPercentFor(s memstats.Stats, growthBytes int64) int {
 	if s.LiveBytes == 0 {
 		return wholePercent
 	}
-	growth := ordinaryGrowth(s.LiveBytes)
+	return int(growthBytes * wholePercent / s.LiveBytes)
+}
+
+// growthForPointers returns the growth for a busy collector that scans scannedBytes.
+func growthForPointers(s memstats.Stats, scannedBytes int64) int64 {
 	most := min(ordinaryGrowth(s.LimitBytes), s.LimitBytes/busyLimitDivisor)
-	growth = max(growth, min(growth+additionalBytes, most))
-	return int(growth * wholePercent / s.LiveBytes)
+	return min(ordinaryGrowth(s.LiveBytes)+scannedGrowth*scannedBytes, most)
+}
+
+// growthForStacks returns the growth for a busy collector by its stacks. It is negative without plentiful memory.
+func growthForStacks(s memstats.Stats) int64 {
+	plentifulBytes := s.SpareBytes() - minFreeBytes
+	return min(stackGrowth*s.ScannedStackBytes, plentifulBytes/plentifulDivisor)
 }
 
 // ordinaryGrowth returns the bytes by which a heap may grow between collections.

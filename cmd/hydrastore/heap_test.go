@@ -60,6 +60,29 @@ func TestHeapTracker_BusyCollectorBorrowsFreeMemory(t *testing.T) {
 	}
 }
 
+func TestHeapTracker_StacksBorrowOnlyPlentifulMemory(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		liveMiB, stackMiB, limitMiB int64
+		gcTime                      time.Duration
+		wantGrowthMiB               int64
+	}{
+		"some connections": {liveMiB: 100, stackMiB: 2, limitMiB: 896, gcTime: time.Second, wantGrowthMiB: 128},
+		"many connections": {liveMiB: 100, stackMiB: 20, limitMiB: 896, gcTime: time.Second, wantGrowthMiB: 180},
+		"idle connections": {liveMiB: 100, stackMiB: 20, limitMiB: 896, wantGrowthMiB: 38},
+		"small node":       {liveMiB: 100, stackMiB: 20, limitMiB: 448, gcTime: time.Second, wantGrowthMiB: 38},
+		"nearly full node": {liveMiB: 600, stackMiB: 20, limitMiB: 896, gcTime: time.Second, wantGrowthMiB: 66},
+	} {
+		var h heapTracker
+		percent, _ := h.observe(memstats.Stats{
+			LiveBytes: c.liveMiB << 20, ScannedStackBytes: c.stackMiB << 20, LimitBytes: c.limitMiB << 20, GCTime: c.gcTime,
+		})
+		if got := c.liveMiB * int64(percent) / 100; got != c.wantGrowthMiB {
+			t.Errorf("%s: the heap may grow by %d MiB, want %d", name, got, c.wantGrowthMiB)
+		}
+	}
+}
+
 func TestHeapTracker_KeepsHeadroomWhileGarbageHidesScannedBytes(t *testing.T) {
 	t.Parallel()
 	var h heapTracker
