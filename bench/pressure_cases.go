@@ -86,6 +86,7 @@ func pressureCases() []pressureCase {
 		{name: "busy-follower", connections: overloadConnections, noControl: true, prepare: busyFollower},
 		{name: "timestamp-saves", connections: 12, noControl: true, throttles: true, prepare: timestampSaves},
 		{name: "all-slots", connections: 600, noControl: true, prepare: allSlots},
+		{name: "many-applications", connections: 96, noControl: true, prepare: manyApplications},
 		{name: "delegations", connections: 300, noControl: true, prepare: delegations},
 		{name: "nested-logins", connections: overloadConnections, noControl: true, prepare: nestedLogins},
 		{name: "wrong-passwords", connections: 300, noControl: true, prepare: wrongPasswords},
