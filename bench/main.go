@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -56,10 +57,11 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 	}
 	var r report
 	if measure := o.modeWithOwnTargets(); measure != nil {
-		if err := measure(ctx, l, &r, progress); err != nil {
+		err := measure(ctx, l, &r, progress)
+		if err != nil && len(r.Pressure) == 0 { // the finished cases of a long run are still printed
 			return err
 		}
-		return r.print(out, o.json)
+		return errors.Join(err, r.print(out, o.json))
 	}
 	var peers []*target
 	for _, name := range o.peers {

@@ -721,6 +721,9 @@ func allCallers(ctx context.Context, p *target) (callerFactory, error) {
 // allCallersAfter is allCallers for an application that has stored data, which must not make garbage collections long.
 func allCallersAfter(fill func(context.Context, *target) error) func(context.Context, *target) (callerFactory, error) {
 	return func(ctx context.Context, p *target) (callerFactory, error) {
+		if err := p.setQuota(ctx, 480<<20); err != nil { // the default leaves no room for the sessions of saves
+			return nil, err
+		}
 		if err := fill(ctx, p); err != nil {
 			return nil, err
 		}
