@@ -17,10 +17,10 @@ const (
 // microseconds waits for a long hold of every other flow. A nil holdHistory prefers no flow. It is not safe for
 // concurrent use.
 type holdHistory struct {
-	current, previous map[string]time.Duration // the longest hold by flow
+	current, previous map[string]time.Duration // the latest hold by flow
 	rotated           time.Time
 
-	// Until preferUntil, the flows whose holds were all below preferBelow come first.
+	// Until preferUntil, the flows whose latest hold was below preferBelow come first.
 	preferUntil time.Time
 	preferBelow time.Duration
 }
@@ -36,7 +36,7 @@ func (h *holdHistory) add(flow string, held time.Duration) {
 		h.current = map[string]time.Duration{}
 		h.rotated = now
 	}
-	h.current[flow] = max(h.current[flow], held)
+	h.current[flow] = held
 	if until := now.Add(held); held >= minLongHold && until.After(h.preferUntil) {
 		h.preferUntil = until
 		h.preferBelow = held / shorterDivisor
@@ -46,16 +46,24 @@ func (h *holdHistory) add(flow string, held time.Duration) {
 // isPreferring reports whether some flows now come first.
 func (h *holdHistory) isPreferring() bool { return h != nil && time.Now().Before(h.preferUntil) }
 
-// isShort reports whether flow has had no long hold recently, which includes a flow without any.
+func (h *holdHistory) latest(flow string) (held time.Duration, isKnown bool) {
+	if held, isKnown = h.current[flow]; !isKnown {
+		held, isKnown = h.previous[flow]
+	}
+	return held, isKnown
+}
+
+// isShort reports whether the latest hold of flow was short, or is not known. Only the latest counts, or one slow
+// request would put all quick ones of its flow behind those of the others.
 func (h *holdHistory) isShort(flow string) bool {
-	return max(h.current[flow], h.previous[flow]) < h.preferBelow
+	held, _ := h.latest(flow)
+	return held < h.preferBelow
 }
 
 // isKnownShort is isShort for a flow that has had a hold. Otherwise many new flows could each pass it once.
 func (h *holdHistory) isKnownShort(flow string) bool {
-	_, isCurrent := h.current[flow]
-	_, isPrevious := h.previous[flow]
-	return (isCurrent || isPrevious) && h.isShort(flow)
+	held, isKnown := h.latest(flow)
+	return isKnown && held < h.preferBelow
 }
 
 // passesOthers reports whether flow need not wait for a turn of each other flow.

@@ -85,3 +85,30 @@ func TestLongHolds_KeepTheirTurnBesideShortOnes(t *testing.T) {
 		}
 	})
 }
+
+func TestLongHolds_OneSlowRequestDoesNotDemoteItsFlow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newHoldingFlows()
+		release, err := f.slots.Acquire(t.Context(), "shop")
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(time.Second)
+		release()
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		for i := range 3 {
+			f.repeat(ctx, fmt.Sprint("slow", i), 1, 200*time.Millisecond)
+		}
+		for i := range 6 {
+			f.repeat(ctx, fmt.Sprint("busy", i), 1, 5*time.Millisecond)
+		}
+		locks := f.repeat(ctx, "shop", 3, 200*time.Microsecond)
+		f.callers.Wait()
+		if served, rejected := locks.served.Load(), locks.rejected.Load(); served < 300 || rejected > 0 {
+			t.Errorf("served %d and rejected %d quick requests, want at least 300 and 0", served, rejected)
+		}
+	})
+}

@@ -74,7 +74,7 @@ func (s *Semaphore) WithTimeSlices() *Semaphore {
 }
 
 // WithLongHolds suits work that can hold a slot for microseconds or for seconds. After a long hold, the flows whose
-// recent holds were much shorter come first for as long. WithLongHolds returns s, and must precede all other calls.
+// latest hold was much shorter come first for as long. WithLongHolds returns s, and must precede all other calls.
 func (s *Semaphore) WithLongHolds() *Semaphore {
 	s.holds = &holdHistory{}
 	return s
