@@ -17,7 +17,7 @@ type SpeculativeTx interface {
 	Begin(tx *fsmpb.Transaction)
 	// Run executes an operation and appends it to the transaction. After an error, discard the SpeculativeTx.
 	Run(op *fsmpb.Operation) (keyspace.Reply, error)
-	// RunUnrecorded is Run for a read whose reply needs no validation.
+	// RunUnrecorded is Run for the GET of a plain key whose reply needs no validation. End does not count its bytes.
 	RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error)
 	// EarliestTime returns the lowest time, in Unix microseconds, that follows those of all committed scripts.
 	EarliestTime() int64
@@ -46,13 +46,20 @@ func (t *speculativeTx) Begin(tx *fsmpb.Transaction) { t.script.Begin(tx) }
 
 // Run implements SpeculativeTx.
 func (t *speculativeTx) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
-	reply, err := t.RunUnrecorded(op)
+	reply, err := t.runWithLock(op, t.script.Run)
 	t.script.Record(op, reply)
 	return reply, err
 }
 
 // RunUnrecorded implements SpeculativeTx.
 func (t *speculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error) {
+	return t.runWithLock(op, t.script.Lookup)
+}
+
+// runWithLock calls run with the state's read lock, if the application is still that of the script.
+func (t *speculativeTx) runWithLock(
+	op *fsmpb.Operation, run func(*fsmpb.Operation, appdb.ReadLock) (keyspace.Reply, error),
+) (keyspace.Reply, error) {
 	t.m.mu.RLock()
 	defer t.m.mu.RUnlock()
 	switch a := applicationByKey(t.m, t.key); {
@@ -61,7 +68,7 @@ func (t *speculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, erro
 	case a != t.script.Application():
 		return keyspace.Reply{}, session.Errorf(session.CodeUnavailable, "the node installed a snapshot; try again")
 	}
-	return t.script.Run(op, readLock(context.Background(), t.m)) // MaxScriptWork bounds the run
+	return run(op, readLock(context.Background(), t.m)) // MaxScriptWork bounds the run
 }
 
 // EarliestTime implements SpeculativeTx.

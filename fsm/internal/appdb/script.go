@@ -43,6 +43,15 @@ func (s *Script) Run(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error)
 	return reply, s.o.err
 }
 
+// Lookup is Run for the read of a string that the transaction will not record. Its reply shares the memory of the state,
+// so it does not count towards the bytes of the transaction.
+func (s *Script) Lookup(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error) {
+	bytesBefore := s.o.memoryBytes
+	reply, err := s.Run(op, lock)
+	s.o.memoryBytes = bytesBefore
+	return reply, err
+}
+
 // Record appends an operation to the transaction, and its reply to the digest.
 func (s *Script) Record(op *fsmpb.Operation, reply keyspace.Reply) {
 	s.o.tx.Operations = append(s.o.tx.Operations, op)
