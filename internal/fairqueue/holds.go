@@ -6,8 +6,8 @@ const (
 	// minLongHold is the shortest hold of a slot after which others pass. A hundred flows can take turns with shorter
 	// ones within a second.
 	minLongHold = 10 * time.Millisecond
-	// holdMemory is how long a hold is remembered at least, and half as long as at most. It exceeds a round of dozens
-	// of flows with holds of a second.
+	// A hold is remembered for one to two times holdMemory. That exceeds a round of dozens of flows with holds of a
+	// second.
 	holdMemory = time.Minute
 	// shorterDivisor tells how much shorter the holds of a flow must be to pass after another's hold.
 	shorterDivisor = 4

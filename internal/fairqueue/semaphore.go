@@ -74,7 +74,8 @@ func (s *Semaphore) WithTimeSlices() *Semaphore {
 }
 
 // WithLongHolds suits work that can hold a slot for microseconds or for seconds. After a long hold, the flows whose
-// latest hold was much shorter come first for as long. WithLongHolds returns s, and must precede all other calls.
+// latest hold was much shorter come first for as long, and are admitted at their own rate. WithLongHolds returns s, and
+// must precede all other calls.
 func (s *Semaphore) WithLongHolds() *Semaphore {
 	s.holds = &holdHistory{}
 	return s

@@ -221,3 +221,12 @@ func EncodeWatch(ctx context.Context, k contract.Keyspace, keys []string) error 
 	_, err := app.encodeWatch(ctx, 0, keys)
 	return err
 }
+
+// SharedSlots returns the pools of k's node whose slots an application can hold for long, by name.
+func SharedSlots(k contract.Keyspace) map[string]*fairqueue.Semaphore {
+	s := k.(*connKeyspace).service
+	return map[string]*fairqueue.Semaphore{
+		"scripts": s.scriptQueues.slots, "expensive commands": s.expensiveSlots.commands,
+		"expensive logouts": s.expensiveSlots.logouts, "decoding": s.decodeSlots,
+	}
+}

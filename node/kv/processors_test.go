@@ -1,13 +1,17 @@
 package kv_test
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/node/kv"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -141,6 +145,42 @@ func TestAdmission_ExpensiveLogoutsHaveOwnSlots(t *testing.T) {
 		}
 		if err := execCommand(t, shop, logout...); err != nil {
 			t.Errorf("the deletion of 64 sessions: %v", err)
+		}
+	})
+}
+
+// holdRepeatedly takes a slot for a second at a time, until ctx is done.
+func holdRepeatedly(ctx context.Context, slots *fairqueue.Semaphore, application string) {
+	for ctx.Err() == nil {
+		if release, err := slots.Acquire(ctx, application); err == nil {
+			<-time.After(time.Second)
+			release()
+		}
+	}
+}
+
+func TestSharedSlots_QuickApplicationWaitsForOneSlowOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, k := newServerWithApplication(t)
+		for name, slots := range kv.SharedSlots(k) {
+			ctx, stop := context.WithCancel(t.Context())
+			var slow sync.WaitGroup
+			for i := range 16 {
+				slow.Go(func() { holdRepeatedly(ctx, slots, fmt.Sprint("slow", i)) })
+			}
+			<-time.After(20 * time.Second) // each has had a slot
+			began := time.Now()
+			release, err := slots.Acquire(ctx, "shop")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if waited := time.Since(began); waited > time.Second {
+				t.Errorf("%s: waited %v, want at most 1s", name, waited)
+			}
+			release()
+			stop()
+			slow.Wait()
 		}
 	})
 }
