@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -117,5 +119,23 @@ func TestRun_Pressure(t *testing.T) {
 	}
 	if r := got.Pressure[0]; r.Sent == 0 || r.Idle.ApplicationP99 <= 0 || r.Bystanders.ApplicationP99 <= 0 {
 		t.Errorf("got %+v, want requests of the caller and latencies of the bystanders", r)
+	}
+}
+
+func TestRun_PressurePrintsCasesBeforeError(t *testing.T) {
+	t.Parallel()
+	var out, messages bytes.Buffer
+	o, err := parse(strings.Fields("-pressure -peers redis -cases pipelined-reads -period 100ms"), &messages)
+	if err != nil {
+		t.Fatal(err)
+	}
+	errPrepare := errors.New("no room")
+	fail := func(context.Context, *target) (callerFactory, error) { return nil, errPrepare }
+	o.pressure.cases = append(o.pressure.cases, pressureCase{name: "broken", prepare: fail})
+	if err := o.run(t.Context(), &out, &messages); !errors.Is(err, errPrepare) {
+		t.Errorf("got %v, want %v", err, errPrepare)
+	}
+	if !strings.Contains(out.String(), "| pipelined-reads | redis |") {
+		t.Errorf("the output lacks the finished case:\n%s", out.String())
 	}
 }
