@@ -43,8 +43,8 @@ func (s *Script) Run(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error)
 	return reply, s.o.err
 }
 
-// Lookup is Run for the read of a string that the transaction will not record. Its reply shares the memory of the state,
-// so it does not count towards the bytes of the transaction.
+// Lookup is Run for the read of a string that the transaction will not record. Its reply shares the memory of the
+// state, so it does not count towards the bytes of the transaction.
 func (s *Script) Lookup(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error) {
 	bytesBefore := s.o.memoryBytes
 	reply, err := s.Run(op, lock)
