@@ -53,9 +53,6 @@ type pressureRow struct {
 	PeakMemory     int64          `json:"peak_memory_bytes"`
 	MemoryMiB      int            `json:"memory_limit_mib"` // of Hydrastore
 	Steal          float64        `json:"steal_percent"`    // see stealDuring
-	// The results of speedDuring for SharedCapacity and for Goodput.
-	SharedCapacitySpeed float64 `json:"shared_capacity_speed"`
-	GoodputSpeed        float64 `json:"goodput_speed"`
 }
 
 // measurePressure runs the chosen cases. If they are all, it also measures the state's lock.
@@ -176,11 +173,7 @@ func (o pressureOptions) measureCase(
 		if row.Capacity, err = o.measureCapacity(ctx, newCaller); err != nil {
 			return err
 		}
-		row.SharedCapacitySpeed, err = speedDuring(func() (err error) {
-			row.SharedCapacity, err = o.measureSharedCapacity(ctx, newCaller, b)
-			return err
-		})
-		if err != nil {
+		if row.SharedCapacity, err = o.measureSharedCapacity(ctx, newCaller, b); err != nil {
 			return err
 		}
 	}
@@ -207,10 +200,7 @@ func (o pressureOptions) measureCase(
 	}
 	work.Go(func() { row.Bystanders, bystanderErr = b.run(3 * o.period) })
 	if err = sleep(ctx, 2*o.period); err == nil {
-		row.GoodputSpeed, err = speedDuring(func() (err error) {
-			row.Offered, row.Goodput, err = requests.ratesDuring(ctx, o.period)
-			return err
-		})
+		row.Offered, row.Goodput, err = requests.ratesDuring(ctx, o.period)
 	}
 	stop() // first, or bystanders that a server starves would prolong the case
 	work.Wait()
@@ -271,8 +261,8 @@ func connectCallers(ctx context.Context, n int, newCaller callerFactory) []*call
 // printPressure writes a Markdown table, and the first error of each row that has one.
 func printPressure(w io.Writer, all []pressureRow) {
 	fmt.Fprintln(w, "| case | servers | capacity/s | offered/s | goodput/s | shared capacity/s | unknown "+
-		"| others' errors | elections | application p99 ms | site p99 ms | slowest login ms | peak MiB | steal % | speed |")
-	fmt.Fprintln(w, "| --- | --- "+strings.Repeat("| ---: ", 13)+"|")
+		"| others' errors | elections | application p99 ms | site p99 ms | slowest login ms | peak MiB | steal % |")
+	fmt.Fprintln(w, "| --- | --- "+strings.Repeat("| ---: ", 12)+"|")
 	cell := func(format string, value, base float64) string {
 		if base == 0 {
 			return fmt.Sprintf(format, value)
@@ -281,16 +271,15 @@ func printPressure(w io.Writer, all []pressureRow) {
 	}
 	for _, r := range all {
 		seen := r.Bystanders
-		shared, speed := "0", ""
+		shared := "0"
 		if r.SharedCapacity > 0 {
 			shared = fmt.Sprintf("%.0f (%.2f×)", r.SharedCapacity, r.Goodput/r.SharedCapacity)
-			speed = fmt.Sprintf("%.2f×", r.GoodputSpeed/r.SharedCapacitySpeed)
 		}
-		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %d | %s | %s | %s | %d of %d | %.0f | %s |\n",
+		fmt.Fprintf(w, "| %s | %s | %.0f | %s | %s | %s | %d of %d | %d | %d | %s | %s | %s | %d of %d | %.0f |\n",
 			r.Case, r.Peer, r.Capacity, cell("%.0f", r.Offered, r.Capacity), cell("%.0f", r.Goodput, r.Capacity), shared,
 			r.Unknown, r.Sent, seen.Errors, r.Elections,
 			cell("%.1f", seen.ApplicationP99, r.Idle.ApplicationP99), cell("%.1f", seen.SiteP99, r.Idle.SiteP99),
-			cell("%.0f", seen.SlowestLogin, r.Idle.SlowestLogin), r.PeakMemory>>20, r.MemoryMiB, r.Steal, speed)
+			cell("%.0f", seen.SlowestLogin, r.Idle.SlowestLogin), r.PeakMemory>>20, r.MemoryMiB, r.Steal)
 	}
 	for _, r := range all {
 		if r.Bystanders.FirstError != "" {
