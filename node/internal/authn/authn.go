@@ -47,6 +47,7 @@ func NewChallenges(c Config) *Challenges {
 func NewSecondFactors(c Config) *SecondFactors {
 	return &SecondFactors{
 		core: c.Core, fsm: c.FSM, log: c.Log, sealing: c.Sealing, challenges: NewChallenges(c), random: c.Random,
+		qrCodeSlots: newQRCodeSlots(),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/node/secondfactor"
@@ -22,6 +23,8 @@ type SecondFactors struct {
 	sealing    *sealing.Keyring
 	challenges *Challenges
 	random     io.Reader
+
+	qrCodeSlots *fairqueue.Semaphore // by user
 }
 
 // Required reports whether any of the user's own policies, or of the further ones, requires a second factor. All of

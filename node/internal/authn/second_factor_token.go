@@ -107,8 +107,8 @@ func (sf *SecondFactors) newPrompt(ctx context.Context, t *factorToken) (*contra
 	if len(factors.Passkeys) < contract.MaxPasskeys {
 		p.PasskeyOptions = ceremony.CreationOptions()
 	}
-	if p.TOTPSecret, p.TOTPImage, err = secondfactor.DescribeTOTPSecret(ceremony.Host, t.User, t.TOTPSecret); err != nil {
-		return nil, contract.ErrInternal("prompt for a second factor", err)
+	if err := sf.addTOTPSecret(ctx, p, t, ceremony.Host); err != nil {
+		return nil, err
 	}
 	return p, nil
 }
