@@ -53,7 +53,7 @@ func (t *speculativeTx) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
 
 // RunUnrecorded implements SpeculativeTx.
 func (t *speculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error) {
-	return t.runWithLock(op, t.script.Lookup)
+	return t.runWithLock(op, t.script.RunUnrecorded)
 }
 
 // runWithLock calls run with the state's read lock, if the application is still that of the script.

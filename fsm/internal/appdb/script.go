@@ -36,16 +36,16 @@ func (s *Script) Begin(tx *fsmpb.Transaction) {
 	s.replies = sha256.New()
 }
 
-// Run executes an operation without recording it. After an error the Script must be discarded.
+// Run executes an operation, which the caller then passes to Record. After an error the Script must be discarded.
 func (s *Script) Run(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error) {
 	s.o.useLock(lock)
 	reply := s.o.execute(op)
 	return reply, s.o.err
 }
 
-// Lookup is Run for the read of a string that the transaction will not record. Its reply shares the memory of the
-// state, so it does not count towards the bytes of the transaction.
-func (s *Script) Lookup(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error) {
+// RunUnrecorded is Run for the GET of a plain key that is not passed to Record. Its reply shares the memory of the
+// state, so it does not count towards the bytes of the transaction. Its work does.
+func (s *Script) RunUnrecorded(op *fsmpb.Operation, lock ReadLock) (keyspace.Reply, error) {
 	bytesBefore := s.o.memoryBytes
 	reply, err := s.Run(op, lock)
 	s.o.memoryBytes = bytesBefore
