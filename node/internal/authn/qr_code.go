@@ -10,7 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/secondfactor"
 )
 
-// newQRCodeSlots leaves half of the processors to checks and logins. A QR code with a long host name takes about 50 ms.
+// newQRCodeSlots has a slot for every two processors. A node has one such pool for logins, and one for the account
+// page. A QR code with a long host name takes about 50 ms.
 func newQRCodeSlots() *fairqueue.Semaphore {
 	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "enrollments of second factors")
 }
