@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -62,7 +61,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	s := &Server{
 		config: config.withDefaults(), service: service,
 		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies,
-		eventSlots:    fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams"),
+		eventSlots:    fairqueue.NewSemaphore(fairqueue.Processors(), "event streams"),
 		authenticated: fairqueue.NewAuthenticatedSubnets(),
 	}
 	s.proxyWarning.started = time.Now()

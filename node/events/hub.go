@@ -2,7 +2,6 @@ package events
 
 import (
 	"context"
-	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -49,7 +48,7 @@ func NewHub(c Config) *Hub {
 		buffer:        New(c.BufferBytes),
 		slots:         newStreamSlots(c.MaxSubscribers),
 		snapshotSlots: fairqueue.NewSemaphore(maxSnapshotStreams, "snapshots for subscribers"),
-		decodeSlots:   fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams").WithTimeSlices(),
+		decodeSlots:   fairqueue.NewSemaphore(fairqueue.Processors(), "event streams").WithTimeSlices(),
 	}
 	h.OnRestore()
 	return h
