@@ -3,18 +3,21 @@ package authn
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/secondfactor"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 func TestQRCode_WaitsForSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sf := NewSecondFactors(Config{})
+		sf := NewSecondFactors(Config{Core: core.New(core.Config{Logger: slog.New(slog.DiscardHandler)}, nil, nil)})
 		done, cancel := context.WithCancel(t.Context())
 		cancel()
 		var release func()
@@ -26,6 +29,9 @@ func TestQRCode_WaitsForSlot(t *testing.T) {
 		}
 		var prompt contract.SecondFactorPrompt
 		token := &factorToken{User: "ann", TOTPSecret: make([]byte, secondfactor.TOTPSecretBytes)}
+		if err := sf.addTOTPSecret(done, &prompt, token, "example.com"); session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("without time to wait: got %v, want %q", err, session.CodeOverloaded)
+		}
 		result := make(chan error, 1)
 		go func() { result <- sf.addTOTPSecret(t.Context(), &prompt, token, "example.com") }()
 		synctest.Wait()
