@@ -40,14 +40,12 @@ type threadLimit struct {
 	processors atomic.Int64
 }
 
-var processThreads threadLimit
-
 // Processors returns how many goroutines can compute at once: GOMAXPROCS without the spare threads. Pools of slots are
 // sized with it. It is safe for concurrent use.
 func Processors() int {
-	processThreads.mu.Lock()
-	defer processThreads.mu.Unlock()
-	if processors := processThreads.processors.Load(); processors > 0 {
+	processContention.threads.mu.Lock()
+	defer processContention.threads.mu.Unlock()
+	if processors := processContention.threads.processors.Load(); processors > 0 {
 		return int(processors)
 	}
 	return runtime.GOMAXPROCS(0)
@@ -60,7 +58,7 @@ func AddThreadsDuringFloods(ctx context.Context) {
 	if runtime.GOOS != "linux" || os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
-	floodMonitor{pause: Pause, reduction: FloodReduction, setSpare: processThreads.setSpare}.run(ctx)
+	floodMonitor{pause: Pause, reduction: FloodReduction, setSpare: processContention.threads.setSpare}.run(ctx)
 }
 
 // floodMonitor decides when the process has spare threads. Tests replace its functions.

@@ -67,12 +67,12 @@ func TestFloodMonitor_AddsThreadsOnlyForFloods(t *testing.T) {
 func TestSpareThreads_DoNotCountAsProcessors(t *testing.T) {
 	cpus := runtime.NumCPU()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(cpus))
-	processThreads.setSpare(true)
-	processThreads.setSpare(true)
+	processContention.threads.setSpare(true)
+	processContention.threads.setSpare(true)
 	if threads, processors := runtime.GOMAXPROCS(0), Processors(); threads != cpus+spareThreads || processors != cpus {
 		t.Errorf("got %d threads and %d processors, want %d and %d", threads, processors, cpus+spareThreads, cpus)
 	}
-	processThreads.setSpare(false)
+	processContention.threads.setSpare(false)
 	if threads, processors := runtime.GOMAXPROCS(0), Processors(); threads > cpus || processors != threads {
 		t.Errorf("afterwards: got %d threads and %d processors, want at most %d of both", threads, processors, cpus)
 	}
@@ -83,7 +83,7 @@ func TestSpareThreads_AreNotAddedToOtherGOMAXPROCS(t *testing.T) {
 	want := runtime.NumCPU() + 1
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(want))
 	for _, isWanted := range []bool{true, false} {
-		processThreads.setSpare(isWanted)
+		processContention.threads.setSpare(isWanted)
 		if got := runtime.GOMAXPROCS(0); got != want {
 			t.Errorf("after setSpare(%t): got %d threads, want %d", isWanted, got, want)
 		}
