@@ -28,9 +28,10 @@ const (
 	slowPoll     = 10 * time.Millisecond
 	minSlowPolls = 7
 
-	// A pause polls for a free processor. It waits at most as long as it would for the network poller of a busy process.
+	// A pause polls for a free processor. It waits at most as long as it would in a run queue that stalls. With 10 ms,
+	// floods got five times as many turns as without spare threads, and logins failed beside them.
 	processorPollInterval = 300 * time.Microsecond
-	maxProcessorWait      = 10 * time.Millisecond
+	maxProcessorWait      = stallDelay
 )
 
 // threadLimit owns GOMAXPROCS. Its methods are safe for concurrent use.
@@ -38,6 +39,8 @@ type threadLimit struct {
 	mu sync.Mutex // held while GOMAXPROCS changes
 	// processors is GOMAXPROCS without the spare threads, or 0 while there are none.
 	processors atomic.Int64
+	// polling is held by the one pause that polls for a free processor. Several would count each other as busy.
+	polling sync.Mutex
 }
 
 // Processors returns how many goroutines can compute at once: GOMAXPROCS without the spare threads. Pools of slots are
@@ -116,7 +119,10 @@ func (l *threadLimit) awaitFreeProcessor(busy func() int64) {
 	if processors == 0 {
 		return
 	}
-	for end := time.Now().Add(maxProcessorWait); busy() > processors && time.Now().Before(end); {
+	end := time.Now().Add(maxProcessorWait)
+	l.polling.Lock()
+	defer l.polling.Unlock()
+	for busy() > processors && time.Now().Before(end) {
 		time.Sleep(processorPollInterval)
 	}
 }

@@ -119,6 +119,27 @@ func TestAwaitFreeProcessor_WaitsOnlyBesideSpareThreads(t *testing.T) {
 	}
 }
 
+func TestAwaitFreeProcessor_PausesDoNotCountEachOther(t *testing.T) {
+	t.Parallel()
+	var l threadLimit
+	l.processors.Store(2)
+	var polling atomic.Int64
+	var pauses sync.WaitGroup
+	for range 50 {
+		pauses.Go(func() {
+			l.awaitFreeProcessor(func() int64 {
+				defer polling.Add(-1)
+				if n := polling.Add(1); n > 1 {
+					t.Errorf("%d pauses poll at once", n)
+				}
+				runtime.Gosched()
+				return 1
+			})
+		})
+	}
+	pauses.Wait()
+}
+
 func TestBusyGoroutines_CountsRunnableOnes(t *testing.T) {
 	const spinning = 20
 	var stop atomic.Bool
