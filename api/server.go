@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -61,7 +62,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	s := &Server{
 		config: config.withDefaults(), service: service,
 		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies,
-		eventSlots:    fairqueue.NewSemaphore(fairqueue.Processors(), "event streams"),
+		eventSlots:    fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams"),
 		authenticated: fairqueue.NewAuthenticatedSubnets(),
 	}
 	s.proxyWarning.started = time.Now()

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"time"
 
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/volume"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
@@ -35,7 +35,7 @@ func (n *Node) openAudit() error {
 		return fmt.Errorf("%w: %w", ErrAudit, err)
 	}
 	n.audit = auditLog
-	n.auditReads = volume.NewSlots(fairqueue.Processors() + 1) // more than the queries that run at once
+	n.auditReads = volume.NewSlots(runtime.GOMAXPROCS(0) + 1) // more than the queries that run at once
 	return nil
 }
 

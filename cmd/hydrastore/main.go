@@ -12,7 +12,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 	"github.com/hydrastore/hydrastore/internal/auth"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
 // version and commit are set by the linker for releases and the image. Other builds use the build info.
@@ -26,7 +25,6 @@ func run() int {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	go tuneGC(ctx)
-	go fairqueue.AddThreadsDuringFloods(ctx)
 	auth.LimitDirectoryResponseDepth()
 	program := cli.Program{
 		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Version: version,

@@ -87,7 +87,7 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 		)
 	}
 	if c.Concurrent <= 0 {
-		c.Concurrent = fairqueue.Processors()
+		c.Concurrent = runtime.GOMAXPROCS(0)
 	}
 	if c.Waiting <= 0 {
 		c.Waiting = 256

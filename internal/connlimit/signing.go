@@ -3,6 +3,7 @@ package connlimit
 import (
 	"net"
 	"net/netip"
+	"runtime"
 	"strconv"
 	"sync"
 
@@ -13,7 +14,7 @@ import (
 // newSigningSlots returns the semaphore for the signatures of a port's TLS handshakes. They get half of the processors;
 // docs/tls.md has their cost. The groups of signingPath have equal shares.
 func newSigningSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(fairqueue.Processors()/2, "TLS handshakes")
+	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "TLS handshakes")
 }
 
 // AcquireSigningSlot waits for a slot in which to sign a TLS handshake. The caller must not block before it calls

@@ -33,7 +33,6 @@ const (
 type contention struct {
 	queues    atomic.Int64              // with time slices and a long backlog
 	stalledAt atomic.Pointer[time.Time] // see observeDelay; nil = never
-	threads   threadLimit               // used only in processContention
 }
 
 // processContention is shared by all nodes of a process, as Go's scheduler is.

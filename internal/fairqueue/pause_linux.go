@@ -18,7 +18,6 @@ func Pause() {
 	if err := awaitNetworkPoll(); err != nil { // the process has no free file descriptor
 		runtime.Gosched()
 	}
-	processContention.threads.awaitFreeProcessor(busyGoroutines)
 }
 
 // awaitNetworkPoll blocks on a file descriptor that is ready, so it returns after the scheduler's next poll.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,7 +56,7 @@ func NewSemaphore(slots int, work string) *Semaphore {
 // NewProcessorSemaphore returns a Semaphore with time slices for work that only computes. One flow gets all processors
 // but one, and at least one.
 func NewProcessorSemaphore(work string) *Semaphore {
-	return NewSemaphore(2*max(1, Processors()-1), work).WithTimeSlices()
+	return NewSemaphore(2*max(1, runtime.GOMAXPROCS(0)-1), work).WithTimeSlices()
 }
 
 // NewFlowLimit returns a Semaphore that gives every flow the same number of slots, however many flows there are. It

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"runtime"
 	"time"
 )
 
@@ -44,7 +45,7 @@ type TurnsConfig struct {
 // NewTurns returns Turns without waiting goroutines.
 func NewTurns(c TurnsConfig) *Turns {
 	c.MaxCost = cmp.Or(c.MaxCost, math.MaxInt64)
-	slots := NewSemaphore(max(2, Processors()), c.Work)
+	slots := NewSemaphore(max(2, runtime.GOMAXPROCS(0)), c.Work)
 	slots.admitsAll = c.AdmitsAll
 	slots.contender.contention = &processContention
 	return &Turns{slots: slots, config: c, scheduler: newScheduler()}

@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -48,7 +49,7 @@ func NewHub(c Config) *Hub {
 		buffer:        New(c.BufferBytes),
 		slots:         newStreamSlots(c.MaxSubscribers),
 		snapshotSlots: fairqueue.NewSemaphore(maxSnapshotStreams, "snapshots for subscribers"),
-		decodeSlots:   fairqueue.NewSemaphore(fairqueue.Processors(), "event streams").WithTimeSlices(),
+		decodeSlots:   fairqueue.NewSemaphore(runtime.GOMAXPROCS(0), "event streams").WithTimeSlices(),
 	}
 	h.OnRestore()
 	return h

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"runtime"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -95,5 +96,5 @@ func newQuickSlots() *fairqueue.Semaphore {
 // newExpensiveSlots returns the semaphore for expensive reads and dry runs. They get half of the processors, and one
 // application half of those.
 func newExpensiveSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(max(2, fairqueue.Processors()/2), "expensive commands").WithLongHolds()
+	return fairqueue.NewSemaphore(max(2, runtime.GOMAXPROCS(0)/2), "expensive commands").WithLongHolds()
 }

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/memstats"
@@ -32,7 +33,7 @@ type processors struct {
 }
 
 func newProcessors(readHeap func() memstats.Stats) processors {
-	slots := max(1, fairqueue.Processors()/2)
+	slots := max(1, runtime.GOMAXPROCS(0)/2)
 	return processors{
 		slots: fairqueue.NewFlowLimit(slots, longComputations).WithTimeSlices(), pacer: newAllocationPacer(readHeap),
 	}

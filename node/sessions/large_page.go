@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -20,7 +21,7 @@ const (
 )
 
 func newLargePageSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(fairqueue.Processors()/2, "long lists")
+	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "long lists")
 }
 
 // scanPage is scan.Page, but waits for a slot first if the page is large, or needs more than one step of the scan: a

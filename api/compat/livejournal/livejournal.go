@@ -5,6 +5,7 @@ package livejournal
 import (
 	"context"
 	"net/http"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -56,7 +57,7 @@ func (c Config) Validate() error {
 
 // New returns the protocol for a server to mount. c must be valid.
 func New(c Config, service Service) protocol.Protocol {
-	h := &handler{config: c, service: service, parsers: fairqueue.NewSemaphore(fairqueue.Processors()/2, "XML-RPC calls")}
+	h := &handler{config: c, service: service, parsers: fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "XML-RPC calls")}
 	flat := func(path string) protocol.Route {
 		// GET is routed too, and gets LiveJournal's error that no mode (operation) was specified.
 		return protocol.Route{

@@ -2,11 +2,11 @@ package server
 
 import (
 	"cmp"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/internal/auth"
-	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/audit"
 )
@@ -24,7 +24,7 @@ func (m nodeMemoryBytes) applyNodeLimits(c *node.Config) {
 	c.Limits.LocalAttributeBytes = int(min(nodeMemoryBytes(c.Limits.LocalAttributeBytes), m/32))
 	c.Audit.QueueLines = int(min(audit.DefaultQueueLines, m/16/auditLineBytes))
 	hashBytes := nodeMemoryBytes(cmp.Or(c.Hashing.Params, auth.DefaultArgon2Params()).MemoryKiB) << 10
-	c.Hashing.Concurrent = max(1, min(fairqueue.Processors(), int(m/16/hashBytes)))
+	c.Hashing.Concurrent = max(1, min(runtime.GOMAXPROCS(0), int(m/16/hashBytes)))
 }
 
 func (m nodeMemoryBytes) applyAPILimits(c *api.Config) {

@@ -2,6 +2,7 @@ package authn
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -12,7 +13,7 @@ import (
 // newQRCodeSlots has a slot for every two processors. A node has one such pool for logins, and one for the account
 // page. A QR code with a long host name takes about 50 ms.
 func newQRCodeSlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(fairqueue.Processors()/2, "enrollments of second factors")
+	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "enrollments of second factors")
 }
 
 // addTOTPSecret adds the secret of t to p, as text and as a QR code. Users take turns. Errors: CodeOverloaded.

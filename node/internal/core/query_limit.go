@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
@@ -9,7 +10,7 @@ import (
 
 // newQuerySlots leaves half of the processors to checks and logins.
 func newQuerySlots() *fairqueue.Semaphore {
-	return fairqueue.NewSemaphore(fairqueue.Processors()/2, "searches")
+	return fairqueue.NewSemaphore(runtime.GOMAXPROCS(0)/2, "searches")
 }
 
 // AcquireQuerySlot waits until the caller may run an expensive query: a search, a history or a preview. Users share the
