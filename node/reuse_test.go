@@ -154,10 +154,21 @@ func TestKeyReuse_ReportsFailedRevocation(t *testing.T) {
 // user's session nor the service's.
 func TestKeyReuse_SlowBodyIsNotReuse(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, nil)
+	// A follower can respond to the rotation before it has applied it, and then seals the values for the old key.
+	for name, offset := range map[string]int{"at the leader": 0, "at a follower": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testSlowBodyIsNotReuse(t, offset)
+		})
+	}
+}
+
+// testSlowBodyIsNotReuse sends the requests to the node that is offset places after the leader.
+func testSlowBodyIsNotReuse(t *testing.T, offset int) {
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	c.withoutGrace()
-	app, lead := c.service(0), c.leader()
-	n := c.nodes[lead]
+	app, at := c.service(0), (c.leader()+offset)%3
+	n := c.nodes[at]
 	if _, err := n.CreateUser(t.Context(), operator, session.NewUser{Name: "ada", Password: "ada-password"}); err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +194,7 @@ func TestKeyReuse_SlowBodyIsNotReuse(t *testing.T) {
 		{"seal by a service", true, seal, session.CodeUnauthenticated},
 		{"login with attributes", false, logIn, session.CodeCallerUnauthenticated},
 	} {
-		old := c.trustedLogin(app, lead, "").Key
+		old := c.trustedLogin(app, at, "").Key
 		call := with(old)
 		if test.presented {
 			call = app
