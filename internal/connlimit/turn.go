@@ -34,7 +34,10 @@ type turnPools struct{ authenticated, others *fairqueue.Turns }
 
 func newTurnPools(c fairqueue.TurnsConfig) *turnPools {
 	c.Work = "connections"
-	return &turnPools{authenticated: fairqueue.NewTurns(c), others: fairqueue.NewTurns(c)}
+	pools := &turnPools{authenticated: fairqueue.NewTurns(c)}
+	c.IsUnauthenticated = true
+	pools.others = fairqueue.NewTurns(c)
+	return pools
 }
 
 // take waits for a turn of c. cohort is "" unless c is in the flow of the proxies.

@@ -23,6 +23,9 @@ const (
 	// floodBacklog is the number of waiting requests from which a flow reports a stall, and is slowed down after one. A
 	// stall can have other causes, and must not get an ordinary burst rejected.
 	floodBacklog = 256
+	// maxClientReduction applies to a flow that is not in contention.floods. With one computation in each pass, a busy
+	// client would never catch up. An eighth of a slice still holds many cheap ones.
+	maxClientReduction reduction = 0.875
 	// stallDelay is a fifth of the default heartbeat timeout. A heartbeat and its response need several passes.
 	stallDelay = 100 * time.Millisecond
 	// stallMemory spans several garbage collections of a busy node, so that the next one finds the backlogs reduced.
@@ -33,6 +36,7 @@ const (
 type contention struct {
 	queues    atomic.Int64              // with time slices and a long backlog
 	stalledAt atomic.Pointer[time.Time] // see observeDelay; nil = never
+	floods    floodSet
 }
 
 // processContention is shared by all nodes of a process, as Go's scheduler is.
@@ -70,6 +74,16 @@ func (c *contention) reductionOf(waiting int) reduction {
 		return 1
 	}
 	return c.reduction()
+}
+
+// reductionOfFlow is reductionOf for the backlog of one flow, which it also observes.
+func (c *contention) reductionOfFlow(flow string, waiting int) reduction {
+	c.floods.observe(flow, waiting)
+	r := c.reductionOf(waiting)
+	if r > maxClientReduction && !c.floods.contains(flow) {
+		return maxClientReduction
+	}
+	return r
 }
 
 // reduction is the part of its time slice that a backlog gives up, from 0 to 1.

@@ -49,20 +49,24 @@ func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
 	const perSlice = 16
 	for name, c := range map[string]struct {
 		otherQueues, waiting int
+		isUnauthenticated    bool
 		least, most          int64
 	}{
-		"one queue":    {otherQueues: 0, waiting: 500, least: 84, most: 84},
-		"one flood":    {otherQueues: 2, waiting: 500, least: 84, most: 84},
-		"five queues":  {otherQueues: 4, waiting: 500, least: 24, most: 32},
-		"many floods":  {otherQueues: 9, waiting: 500, least: 1, most: 1},
-		"short bursts": {otherQueues: 9, waiting: 15}, // all have started after the first pass
+		"one queue":     {otherQueues: 0, waiting: 500, least: 84, most: 84},
+		"one flood":     {otherQueues: 2, waiting: 500, least: 84, most: 84},
+		"five queues":   {otherQueues: 4, waiting: 500, least: 24, most: 32},
+		"many floods":   {otherQueues: 9, waiting: 500, least: 1, most: 1},
+		"short bursts":  {otherQueues: 9, waiting: 15}, // all have started after the first pass
+		"busy client":   {otherQueues: 9, waiting: 100, least: 8, most: 16},
+		"without a key": {otherQueues: 9, waiting: 100, isUnauthenticated: true, least: 1, most: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var contention fairqueue.Contention
 			addBacklogs(t.Context(), &contention, c.otherQueues)
 			passed := make(chan struct{})
 			defer close(passed)
-			turns := fairqueue.NewTurnsWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice})
+			turns := fairqueue.NewTurnsWithOneSlot(
+				fairqueue.TurnsConfig{PerSlice: perSlice, IsUnauthenticated: c.isUnauthenticated})
 			turns.SetScheduler(fairqueue.SchedulerWithCPUs(1, func() { <-passed }))
 			turns.SetContention(&contention)
 			var started atomic.Int64
@@ -89,41 +93,61 @@ func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
 	}
 }
 
-// Time is simulated. Each request takes a tenth of a time slice, and each pause 20 ms.
+// countPauses sends requests of the flow "shop" through a new queue. Each takes a tenth of a time slice, and each pause
+// 20 ms. It must run in a synctest bubble.
+func countPauses(t *testing.T, c *fairqueue.Contention, requests int) (pauses int) {
+	slots := fairqueue.NewTimeSlicedSlot(func() {
+		pauses++
+		time.Sleep(20 * time.Millisecond)
+	})
+	slots.SetContention(c)
+	var callers sync.WaitGroup
+	for range requests {
+		callers.Go(func() {
+			release, err := slots.Acquire(t.Context(), "shop")
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer release()
+			time.Sleep(100 * time.Microsecond)
+		})
+	}
+	callers.Wait()
+	return pauses
+}
+
 func TestSemaphore_ManyBacklogsPauseMoreOften(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ otherQueues, requests, least, most int }{
 		"one flood":   {otherQueues: 2, requests: 216, least: 3, most: 5},
 		"many floods": {otherQueues: 9, requests: 216, least: 195, most: 200},
 		"short burst": {otherQueues: 9, requests: 16, least: 0, most: 1},
+		"busy client": {otherQueues: 9, requests: 116, least: 10, most: 15},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var contention fairqueue.Contention
 			addBacklogs(t.Context(), &contention, c.otherQueues)
-			pauses := 0
-			slots := fairqueue.NewTimeSlicedSlot(func() {
-				pauses++
-				time.Sleep(20 * time.Millisecond)
-			})
-			slots.SetContention(&contention)
-			var requests sync.WaitGroup
-			for range c.requests {
-				requests.Go(func() {
-					release, err := slots.Acquire(t.Context(), "shop")
-					if err != nil {
-						t.Error(err)
-						return
-					}
-					defer release()
-					time.Sleep(100 * time.Microsecond)
-				})
-			}
-			requests.Wait()
-			if pauses < c.least || pauses > c.most {
+			if pauses := countPauses(t, &contention, c.requests); pauses < c.least || pauses > c.most {
 				t.Errorf("%s: got %d pauses, want %d to %d", name, pauses, c.least, c.most)
 			}
 			if got := contention.Queues(); got != int64(c.otherQueues) {
 				t.Errorf("%s: %d queues count after the backlog has been served, want %d", name, got, c.otherQueues)
+			}
+		})
+	}
+}
+
+func TestSemaphore_PeakInOneQueueMarksFloodInOthersForAWhile(t *testing.T) {
+	t.Parallel()
+	for after, wantFlood := range map[time.Duration]bool{0: true, 10 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			var contention fairqueue.Contention
+			addBacklogs(t.Context(), &contention, 9)
+			countPauses(t, &contention, 140)
+			<-time.After(after)
+			if pauses := countPauses(t, &contention, 116); (pauses > 90) != wantFlood {
+				t.Errorf("after %v: got %d pauses, want those of a flood: %t", after, pauses, wantFlood)
 			}
 		})
 	}

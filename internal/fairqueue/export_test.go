@@ -24,7 +24,7 @@ func (t *Turns) ContinueSlice(waited time.Duration, hasBacklog bool, yield func(
 	if hasBacklog {
 		from.backlog = 1
 	}
-	t.continueSlice(&from, simulatedScheduler(yield))
+	t.continueSlice("", &from, simulatedScheduler(yield))
 }
 
 // ContinueUsedSlice is like Turns.ContinueSlice, for a slot whose backlog has used up its time slice.

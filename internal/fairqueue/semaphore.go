@@ -143,7 +143,7 @@ func (s *slot) continueTimeSlice(from *handover) {
 	if from.flow == s.flow {
 		s.slice = from.slice
 	}
-	r := s.semaphore.contender.contention.reductionOf(from.backlog)
+	r := s.semaphore.contender.contention.reductionOfFlow(s.flow, from.backlog)
 	if waited := time.Since(from.at); waited > idlePause { // for a processor
 		s.slice.extend(r.apply(waited))
 	}

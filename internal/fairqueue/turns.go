@@ -28,7 +28,7 @@ type Turns struct {
 	scheduler scheduler
 }
 
-// TurnsConfig configures Turns. MaxCost and AdmitsAll are optional.
+// TurnsConfig configures Turns. Only Work and PerSlice are required.
 type TurnsConfig struct {
 	Work string // a plural noun for error messages
 	// PerSlice is how many computations a slot starts at most in a millisecond of its time slice. It bounds those that
@@ -40,6 +40,8 @@ type TurnsConfig struct {
 	// AdmitsAll makes Take wait until its context is done, instead of rejecting early. It suits computations that cost
 	// little more than their rejection: a flood that waits uses no processor, and one that is rejected returns at once.
 	AdmitsAll bool
+	// IsUnauthenticated makes every flow count as a flood, because one client can divide its backlog among many of them.
+	IsUnauthenticated bool
 }
 
 // NewTurns returns Turns without waiting goroutines.
@@ -75,7 +77,7 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 	if yield != nil {
 		s = simulatedScheduler(yield)
 	}
-	slice := t.continueSlice(from, s)
+	slice := t.continueSlice(path[0], from, s)
 	delay := time.Since(heldSince)
 	s.contention.observeDelay(delay, backlog)
 	if overdue := t.turnsDueIn(delay); overdue > 0 {
@@ -95,7 +97,7 @@ func (t *Turns) turnsDueIn(d time.Duration) int {
 
 // continueSlice adds a turn to the slot's time slice, and returns the slice for the slot's next holder. from is nil if
 // the slot was free.
-func (t *Turns) continueSlice(from *handover, s scheduler) timeSlice {
+func (t *Turns) continueSlice(flow string, from *handover, s scheduler) timeSlice {
 	if from == nil {
 		s.yield()
 		return timeSlice{}
@@ -103,6 +105,9 @@ func (t *Turns) continueSlice(from *handover, s scheduler) timeSlice {
 	slice, minCost := from.slice, minTimeSlice/time.Duration(t.config.PerSlice)
 	slice.used += min(max(time.Since(from.at), minCost), t.config.MaxCost)
 	r := s.contention.reductionOf(from.backlog)
+	if !t.config.IsUnauthenticated {
+		r = s.contention.reductionOfFlow(flow, from.backlog)
+	}
 	switch {
 	case !slice.isUsedUp(r):
 	case from.backlog > 0:

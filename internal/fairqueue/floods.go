@@ -1,0 +1,50 @@
+package fairqueue
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+// A busy client has a long backlog after a few long passes through the run queue, and a flood often has no longer one,
+// because its requests wait in several queues. But at times a flood's requests gather in one of them. A client's
+// backlog cannot exceed its pool of connections.
+const (
+	// floodPeak is the backlog in any queue that marks a flow as a flood.
+	floodPeak = 128
+	// floodMemory is how long the mark lasts.
+	floodMemory = 10 * time.Second
+)
+
+// floodSet holds the flows that have recently had floodPeak waiting requests, by name. Its methods are safe for
+// concurrent use. The zero value is empty.
+type floodSet struct {
+	mu       sync.Mutex
+	markedAt map[string]time.Time
+}
+
+// observe takes the number of a flow's waiting requests in one queue.
+func (s *floodSet) observe(flow string, waiting int) {
+	if waiting < floodPeak {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, isKnown := s.markedAt[flow]; !isKnown {
+		maps.DeleteFunc(s.markedAt, func(_ string, at time.Time) bool { return !isRecentMark(at) })
+	}
+	if s.markedAt == nil {
+		s.markedAt = map[string]time.Time{}
+	}
+	s.markedAt[flow] = time.Now()
+}
+
+func (s *floodSet) contains(flow string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, isKnown := s.markedAt[flow]
+	return isKnown && isRecentMark(at)
+}
+
+// isRecentMark takes the absolute age, as contention.hasRecentStall does.
+func isRecentMark(at time.Time) bool { return time.Since(at).Abs() < floodMemory }
