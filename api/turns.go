@@ -48,7 +48,10 @@ type requestTurns struct {
 
 func newRequestTurns(subnets *fairqueue.AuthenticatedSubnets, c fairqueue.TurnsConfig) *requestTurns {
 	c.Work = "requests from this subnet"
-	return &requestTurns{subnets: subnets, authenticated: fairqueue.NewTurns(c), unauthenticated: fairqueue.NewTurns(c)}
+	turns := &requestTurns{subnets: subnets, authenticated: fairqueue.NewTurns(c)}
+	c.IsUnauthenticated = true
+	turns.unauthenticated = fairqueue.NewTurns(c)
+	return turns
 }
 
 // begin returns the function with which a new request from subnet takes its turns.

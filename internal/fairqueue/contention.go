@@ -76,9 +76,8 @@ func (c *contention) reductionOf(waiting int) reduction {
 	return c.reduction()
 }
 
-// reductionOfFlow is reductionOf for the backlog of one flow, which it also observes.
+// reductionOfFlow is reductionOf for a slot of flow, which keeps a part unless it is a flood.
 func (c *contention) reductionOfFlow(flow string, waiting int) reduction {
-	c.floods.observe(flow, waiting)
 	r := c.reductionOf(waiting)
 	if r > maxClientReduction && !c.floods.contains(flow) {
 		return maxClientReduction

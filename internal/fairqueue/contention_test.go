@@ -153,6 +153,40 @@ func TestSemaphore_PeakInOneQueueMarksFloodInOthersForAWhile(t *testing.T) {
 	}
 }
 
+// Time is simulated. The slot's first pass through the run queue takes 64 ms.
+func TestTurns_BusyClientKeepsPartOfMinimumRate(t *testing.T) {
+	t.Parallel()
+	const perSlice = 128
+	// After the holder, a client gets an eighth of the minimum rate, and an eighth of a slice.
+	for isUnauthenticated, want := range map[bool]int64{false: 1 + 2*perSlice/8, true: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			var contention fairqueue.Contention
+			addBacklogs(t.Context(), &contention, 9)
+			passed := make(chan struct{})
+			defer close(passed)
+			turns := fairqueue.NewTurnsWithOneSlot(
+				fairqueue.TurnsConfig{PerSlice: perSlice, IsUnauthenticated: isUnauthenticated})
+			turns.SetScheduler(fairqueue.SchedulerWithCPUs(1, func() { <-passed }))
+			turns.SetContention(&contention)
+			var started atomic.Int64
+			for range 100 {
+				go func() {
+					if turns.Take(context.Background(), "shop", nil) == nil {
+						started.Add(1)
+					}
+				}()
+			}
+			<-time.After(64 * time.Millisecond)
+			passed <- struct{}{}
+			synctest.Wait()
+			if got := started.Load(); got != want {
+				t.Errorf("unauthenticated: %t: %d computations have started, want %d",
+					isUnauthenticated, got, want)
+			}
+		})
+	}
+}
+
 func TestContention_EndsWithCanceledRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -143,7 +143,9 @@ func (s *slot) continueTimeSlice(from *handover) {
 	if from.flow == s.flow {
 		s.slice = from.slice
 	}
-	r := s.semaphore.contender.contention.reductionOfFlow(s.flow, from.backlog)
+	c := s.semaphore.contender.contention
+	c.floods.observe(s.flow, from.backlog)
+	r := c.reductionOfFlow(s.flow, from.backlog)
 	if waited := time.Since(from.at); waited > idlePause { // for a processor
 		s.slice.extend(r.apply(waited))
 	}
@@ -258,11 +260,16 @@ func (s *Semaphore) nextLocked() *Item[string, slotRequest] {
 	return s.waiting.NextInGroup(s.mayRunLocked)
 }
 
-// startWithoutSlot ends the wait of the next n requests, or of all if there are fewer. c reduces n.
-func (s *Semaphore) startWithoutSlot(n int, c *contention) {
+func (s *Semaphore) waitingCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n = int(float64(n) * float64(1-c.reductionOf(s.waiting.Len())))
+	return s.waiting.Len()
+}
+
+// startWithoutSlot ends the wait of the next n requests, or of all if there are fewer.
+func (s *Semaphore) startWithoutSlot(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for range min(n, s.waiting.Len()) {
 		next := s.waiting.Next()
 		s.waiting.Serve(next)

@@ -81,10 +81,19 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 	delay := time.Since(heldSince)
 	s.contention.observeDelay(delay, backlog)
 	if overdue := t.turnsDueIn(delay); overdue > 0 {
-		t.slots.startWithoutSlot(overdue, s.contention)
+		r := t.reductionFor(path[0], t.slots.waitingCount(), s.contention)
+		t.slots.startWithoutSlot(int(float64(overdue) * float64(1-r)))
 	}
 	t.slots.release(path[0], slice)
 	return nil
+}
+
+// reductionFor returns the reduction of a slot that flow holds, with that many requests waiting.
+func (t *Turns) reductionFor(flow string, waiting int, c *contention) reduction {
+	if t.config.IsUnauthenticated {
+		return c.reductionOf(waiting)
+	}
+	return c.reductionOfFlow(flow, waiting)
 }
 
 // minRatePeriod is the delay of a slot that PerSlice further computations make up for. These take about a quarter of
@@ -104,10 +113,8 @@ func (t *Turns) continueSlice(flow string, from *handover, s scheduler) timeSlic
 	}
 	slice, minCost := from.slice, minTimeSlice/time.Duration(t.config.PerSlice)
 	slice.used += min(max(time.Since(from.at), minCost), t.config.MaxCost)
-	r := s.contention.reductionOf(from.backlog)
-	if !t.config.IsUnauthenticated {
-		r = s.contention.reductionOfFlow(flow, from.backlog)
-	}
+	s.contention.floods.observe(flow, from.backlog)
+	r := t.reductionFor(flow, from.backlog, s.contention)
 	switch {
 	case !slice.isUsedUp(r):
 	case from.backlog > 0:
