@@ -12,5 +12,5 @@
 // Queue is the data structure, for owners with their own scheduling. Semaphore limits concurrent work with it.
 // RecentAttempts and AuthenticatedSubnets assign flows to subnets. RejectionPacer bounds the time that a node spends on
 // rejecting. Turns, time slices and YieldWhileBusy make up for the priorities that Go's scheduler lacks. The time
-// slices of all queues in a process shrink while many have a backlog (contention.go).
+// slices of all queues in a process shrink while many have a backlog (contention.go), most for floods (floods.go).
 package fairqueue

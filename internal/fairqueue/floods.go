@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A busy client has a long backlog after a few long passes through the run queue, and a flood often has no longer one,
-// because its requests wait in several queues. But at times a flood's requests gather in one of them. A client's
-// backlog cannot exceed its pool of connections.
+// The current backlog does not tell a busy client from a flood, whose requests are spread over several queues. Its peak
+// does: at times, a flood's requests gather in one queue, whereas a client's backlog is limited by its connection pool.
 const (
-	// floodPeak is the backlog in any queue that marks a flow as a flood.
+	// floodPeak is the backlog that marks a flow as a flood, in all queues that use the same name for it. Unlike
+	// floodBacklog, it causes no reduction by itself.
 	floodPeak = 128
 	// floodMemory is how long the mark lasts.
 	floodMemory = 10 * time.Second
