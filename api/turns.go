@@ -39,8 +39,7 @@ const (
 // requestTurns shares a listener's turns between principals and subnets. Its methods are safe for concurrent use.
 type requestTurns struct {
 	subnets *fairqueue.AuthenticatedSubnets
-	// Each pool has its own slots, so that the rests of one delay no other.
-	authenticated, unauthenticated *fairqueue.Turns
+	pools   *fairqueue.TurnPools
 
 	mu       sync.Mutex
 	requests fairqueue.RecentAttempts // of the unauthenticated subnets
@@ -48,18 +47,15 @@ type requestTurns struct {
 
 func newRequestTurns(subnets *fairqueue.AuthenticatedSubnets, c fairqueue.TurnsConfig) *requestTurns {
 	c.Work = "requests from this subnet"
-	turns := &requestTurns{subnets: subnets, authenticated: fairqueue.NewTurns(c)}
-	c.IsUnauthenticated = true
-	turns.unauthenticated = fairqueue.NewTurns(c)
-	return turns
+	return &requestTurns{subnets: subnets, pools: fairqueue.NewTurnPools(c)}
 }
 
 // begin returns the function with which a new request from subnet takes its turns.
 func (t *requestTurns) begin(subnet netip.Addr, yield func()) (take func(context.Context) error) {
-	pool := t.authenticated
+	pool := t.pools.Authenticated
 	path, isAuthenticated := t.subnets.Path(subnet)
 	if !isAuthenticated {
-		pool = t.unauthenticated
+		pool = t.pools.Unauthenticated
 		path = t.countUnauthenticated(subnet)
 	}
 	return func(ctx context.Context) error { return pool.TakeAt(ctx, path, yield) }

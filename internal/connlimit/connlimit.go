@@ -82,8 +82,8 @@ type Limiter struct {
 	open     atomic.Int64 // changed under mu
 	total    atomic.Int64 // see Total
 
-	longTurns, shortTurns *turnPools
-	penaltyTurns          *turnPools
+	longTurns, shortTurns *fairqueue.TurnPools
+	penaltyTurns          *fairqueue.TurnPools
 	abandoned             abandonedRequests
 	forwardedSlots        *fairqueue.Semaphore // by the allocation of a proxy's client
 	signingSlots          *fairqueue.Semaphore

@@ -35,8 +35,8 @@ const (
 // forwardedHeader describes the turns that a proxy's request has taken so far.
 type forwardedHeader struct {
 	cohort  string
-	turns   *turnPools // of the last one
-	granted time.Time  // likewise
+	turns   *fairqueue.TurnPools // of the last one
+	granted time.Time            // likewise
 }
 
 func newForwardedSlots() *fairqueue.Semaphore {
@@ -52,7 +52,7 @@ func (c *Conn) currentCohort() string {
 }
 
 // awaitTurnForHeader is awaitTurn for a part of a request whose client is not known yet.
-func (c *Conn) awaitTurnForHeader(turns *turnPools) error {
+func (c *Conn) awaitTurnForHeader(turns *fairqueue.TurnPools) error {
 	if !c.isProxy() {
 		return c.awaitTurn(turns)
 	}

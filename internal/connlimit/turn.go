@@ -28,39 +28,33 @@ const (
 	crowd = 128
 )
 
-// turnPools has two pools for the same kind of turn, so that a flood without a key leaves slots to the others.
-// Principals have equal shares of the first, and allocations of the second, within which their subnets take turns.
-type turnPools struct{ authenticated, others *fairqueue.Turns }
-
-func newTurnPools(c fairqueue.TurnsConfig) *turnPools {
+func newTurnPools(c fairqueue.TurnsConfig) *fairqueue.TurnPools {
 	c.Work = "connections"
-	pools := &turnPools{authenticated: fairqueue.NewTurns(c)}
-	c.IsUnauthenticated = true
-	pools.others = fairqueue.NewTurns(c)
-	return pools
+	return fairqueue.NewTurnPools(c)
 }
 
-// take waits for a turn of c. cohort is "" unless c is in the flow of the proxies.
-func (p *turnPools) take(c *Conn, cohort string) error {
+// takeTurn waits for a turn. Principals have equal shares of the authenticated pool, and allocations of the other,
+// within which their subnets take turns. cohort is "" unless c is in the flow of the proxies.
+func (c *Conn) takeTurn(pools *fairqueue.TurnPools, cohort string) error {
 	limits, flow := &c.limiter.limits, *c.flow.Load()
 	if c.isProxy() || c.pinned.Load() {
-		return p.authenticated.TakeAt(c.ctx, []string{flow, cohort, ""}, limits.Yield)
+		return pools.Authenticated.TakeAt(c.ctx, []string{flow, cohort, ""}, limits.Yield)
 	}
 	subnet := c.key.Load().subnet
 	if path, ok := limits.Authenticated.Path(subnet); ok {
-		return p.authenticated.TakeAt(c.ctx, path, limits.Yield)
+		return pools.Authenticated.TakeAt(c.ctx, path, limits.Yield)
 	}
-	return p.others.TakeAt(c.ctx, []string{clientnet.Allocation(subnet).String(), flow}, limits.Yield)
+	return pools.Unauthenticated.TakeAt(c.ctx, []string{clientnet.Allocation(subnet).String(), flow}, limits.Yield)
 }
 
 // awaitTurn precedes computation that a client can cause without a key. It returns net.ErrClosed if the connection is
 // closed meanwhile, which saves that computation.
-func (c *Conn) awaitTurn(turns *turnPools) error {
+func (c *Conn) awaitTurn(turns *fairqueue.TurnPools) error {
 	return c.awaitTurnInCohort(turns, c.currentCohort())
 }
 
-func (c *Conn) awaitTurnInCohort(turns *turnPools, cohort string) error {
-	err := turns.take(c, cohort)
+func (c *Conn) awaitTurnInCohort(turns *fairqueue.TurnPools, cohort string) error {
+	err := c.takeTurn(turns, cohort)
 	if err != nil || c.ctx.Err() != nil {
 		return net.ErrClosed
 	}
@@ -94,7 +88,7 @@ func (c *Conn) awaitTurnForInput(earlier int64, n int) error {
 			return err
 		}
 	}
-	var turns *turnPools
+	var turns *fairqueue.TurnPools
 	inHandshake := lim.limits.TLS && !c.established.Load()
 	switch {
 	case !inHandshake && earlier < maxHeaderTurnBytes && c.hasRecentLongTurn():

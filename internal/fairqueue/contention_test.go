@@ -65,8 +65,7 @@ func TestTurns_ManyBacklogsStartLessInEachPass(t *testing.T) {
 			addBacklogs(t.Context(), &contention, c.otherQueues)
 			passed := make(chan struct{})
 			defer close(passed)
-			turns := fairqueue.NewTurnsWithOneSlot(
-				fairqueue.TurnsConfig{PerSlice: perSlice, IsUnauthenticated: c.isUnauthenticated})
+			turns := fairqueue.NewPoolWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice}, c.isUnauthenticated)
 			turns.SetScheduler(fairqueue.SchedulerWithCPUs(1, func() { <-passed }))
 			turns.SetContention(&contention)
 			var started atomic.Int64
@@ -164,8 +163,7 @@ func TestTurns_BusyClientKeepsPartOfMinimumRate(t *testing.T) {
 			addBacklogs(t.Context(), &contention, 9)
 			passed := make(chan struct{})
 			defer close(passed)
-			turns := fairqueue.NewTurnsWithOneSlot(
-				fairqueue.TurnsConfig{PerSlice: perSlice, IsUnauthenticated: isUnauthenticated})
+			turns := fairqueue.NewPoolWithOneSlot(fairqueue.TurnsConfig{PerSlice: perSlice}, isUnauthenticated)
 			turns.SetScheduler(fairqueue.SchedulerWithCPUs(1, func() { <-passed }))
 			turns.SetContention(&contention)
 			var started atomic.Int64

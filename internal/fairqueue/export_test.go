@@ -11,8 +11,18 @@ func NewTimeSlicedSlot(pause func()) *Semaphore {
 }
 
 // NewTurnsWithOneSlot is NewTurns for any number of processors.
-func NewTurnsWithOneSlot(c TurnsConfig) *Turns {
-	t := NewTurns(c)
+func NewTurnsWithOneSlot(c TurnsConfig) *Turns { return withOneSlot(NewTurns(c)) }
+
+// NewPoolWithOneSlot is NewTurnsWithOneSlot for one pool of NewTurnPools.
+func NewPoolWithOneSlot(c TurnsConfig, isUnauthenticated bool) *Turns {
+	pools := NewTurnPools(c)
+	if isUnauthenticated {
+		return withOneSlot(pools.Unauthenticated)
+	}
+	return withOneSlot(pools.Authenticated)
+}
+
+func withOneSlot(t *Turns) *Turns {
 	t.slots.free = 1
 	t.slots.SetContention(new(contention))
 	return t

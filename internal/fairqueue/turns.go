@@ -26,6 +26,8 @@ type Turns struct {
 	slots     *Semaphore
 	config    TurnsConfig
 	scheduler scheduler
+
+	isUnauthenticated bool // see TurnPools
 }
 
 // TurnsConfig configures Turns. Only Work and PerSlice are required.
@@ -40,8 +42,6 @@ type TurnsConfig struct {
 	// AdmitsAll makes Take wait until its context is done, instead of rejecting early. It suits computations that cost
 	// little more than their rejection: a flood that waits uses no processor, and one that is rejected returns at once.
 	AdmitsAll bool
-	// IsUnauthenticated makes every flow count as a flood, because one client can divide its backlog among many of them.
-	IsUnauthenticated bool
 }
 
 // NewTurns returns Turns without waiting goroutines.
@@ -90,7 +90,7 @@ func (t *Turns) TakeAt(ctx context.Context, path []string, yield func()) error {
 
 // reductionFor returns the reduction of a slot that flow holds, with that many requests waiting.
 func (t *Turns) reductionFor(flow string, waiting int, c *contention) reduction {
-	if t.config.IsUnauthenticated {
+	if t.isUnauthenticated {
 		return c.reductionOf(waiting)
 	}
 	return c.reductionOfFlow(flow, waiting)
