@@ -93,11 +93,13 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return reject.ConcurrentChange("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
 		return reject.ClusterLimit("sessions")
-	case s.takesMemoryOfUsers(&settings.Application):
-		return s.errQuotaTakesMemoryOfUsers()
-	case c.Create:
+	}
+	if err := s.checkQuota(&settings.Application); err != nil {
+		return err
+	}
+	if c.Create {
 		slot = s.createApplication(settings, r)
-	default:
+	} else {
 		s.changeApplication(old, settings.Application, r)
 	}
 	if c.Key != nil {

@@ -1,7 +1,10 @@
 package fsm
 
 import (
+	"fmt"
 	"math"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
@@ -119,18 +122,23 @@ func (s *state) checkUserGrowth(user userSlot, bytes int) *session.Error {
 	return nil
 }
 
-// takesMemoryOfUsers reports whether the new or changed quota of an application needs memory that users hold. Granting
-// it would stop all logins.
-func (s *state) takesMemoryOfUsers(a *session.Application) bool {
+// checkQuota rejects the new or changed quota of an application if it needs memory that users hold, or that another
+// application cannot evict. Granting it would stop their logins.
+func (s *state) checkQuota(a *session.Application) *session.Error {
+	reject := func(format string, args ...any) *session.Error {
+		return &session.Error{Code: session.CodeOutOfMemory, Field: "max_memory_bytes",
+			Message: fmt.Sprintf(format, args...) + ", or " + s.budget.Smallest().Advice()}
+	}
 	used, before := s.userMemory(nil)
-	_, after := s.userMemory(a)
-	return after < before && used > after
-}
-
-func (s *state) errQuotaTakesMemoryOfUsers() *session.Error {
-	return &session.Error{Code: session.CodeOutOfMemory, Field: "max_memory_bytes",
-		Message: "users and their sessions hold the memory that this quota needs; set a lower quota (--max-memory), or " +
-			s.budget.Smallest().Advice()}
+	if _, after := s.userMemory(a); after < before && used > after {
+		return reject("users and their sessions hold the memory that this quota needs; set a lower quota (--max-memory)")
+	}
+	if short, found := s.applications.ShortfallAfter(a); found {
+		return reject("this quota would leave %s to the application %s, which needs %s for keys that it cannot evict; "+
+			"set a lower quota (--max-memory), lower that of %[2]s first",
+			humanize.IBytes(uint64(short.ShareBytes)), short.Application, humanize.IBytes(uint64(short.NeededBytes)))
+	}
+	return nil
 }
 
 // errOutOfMemory rejects a write beyond the cluster's memory budget.

@@ -63,18 +63,35 @@ func (a DeclaredAccount) usesPolicy(name string) bool {
 // writes nothing if the cluster already matches, and all nodes may call it at once. It returns an error only if a retry
 // can succeed. An account that the cluster rejects is logged and skipped, so that it cannot stop the node from serving.
 func (d *Declarer) ApplyDeclaredAccounts(ctx context.Context, accounts []DeclaredAccount) error {
+	var needMemory []DeclaredAccount // a later account can lower the quota that is in their way
 	for _, a := range accounts {
-		switch err := d.apply(ctx, a); {
-		case err == nil:
-		case ctx.Err() != nil || slices.Contains([]session.Code{
-			session.CodeNoQuorum, session.CodeOutcomeUnknown, session.CodeUnavailable, session.CodeOverloaded,
-			session.CodeIndexTimeout,
-		}, session.CodeOf(err)):
-			return fmt.Errorf("apply account %s: %w", a.Name, err)
-		default:
-			d.logger.Error("a declared account is rejected; correct it and restart the node",
-				slog.String("account", a.Name), slog.Any("error", err))
+		err := d.apply(ctx, a)
+		if session.CodeOf(err) == session.CodeOutOfMemory {
+			needMemory = append(needMemory, a)
+		} else if err := d.skipIfRejected(ctx, a, err); err != nil {
+			return err
 		}
+	}
+	for _, a := range needMemory {
+		if err := d.skipIfRejected(ctx, a, d.apply(ctx, a)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skipIfRejected takes the result of apply. It returns an error if a retry can succeed, and otherwise logs it.
+func (d *Declarer) skipIfRejected(ctx context.Context, a DeclaredAccount, err error) error {
+	switch {
+	case err == nil:
+	case ctx.Err() != nil || slices.Contains([]session.Code{
+		session.CodeNoQuorum, session.CodeOutcomeUnknown, session.CodeUnavailable, session.CodeOverloaded,
+		session.CodeIndexTimeout,
+	}, session.CodeOf(err)):
+		return fmt.Errorf("apply account %s: %w", a.Name, err)
+	default:
+		d.logger.Error("a declared account is rejected; correct it and restart the node",
+			slog.String("account", a.Name), slog.Any("error", err))
 	}
 	return nil
 }

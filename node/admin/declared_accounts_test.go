@@ -85,6 +85,29 @@ func TestDeclaredAccounts_RotationIsIndependentOfOrder(t *testing.T) {
 	}
 }
 
+func TestDeclaredAccounts_QuotaMayDependOnLaterAccount(t *testing.T) {
+	t.Parallel()
+	s, shopKey, blogKey := nodetest.New(t, nodetest.Options{}), randomKey(t), randomKey(t)
+	s.ReportMemory(t, 256<<20) // which leaves 12 MiB to applications
+	shop, blog := declaredShop(shopKey), declaredShop(blogKey)
+	blog.Name, blog.Application.Name = "blog", "blog"
+	blogExists := func() bool {
+		_, err := s.OpenKeyspace(t.Context(), contract.Call{Key: blogKey}, "blog")
+		return err == nil
+	}
+	declare(t, s, shop)
+	nodetest.FillCache(t, s, shopKey, 5<<20)
+	declare(t, s, blog, shop)
+	if blogExists() {
+		t.Fatal("the blog has taken memory that the shop needs")
+	}
+	shop.Application.MaxMemoryBytes = 8 << 20
+	declare(t, s, blog, shop)
+	if !blogExists() {
+		t.Error("the blog is rejected beside the fixed quota of the shop")
+	}
+}
+
 func TestDeclaredAccounts_KeepManualRevocationAndDetectedFramework(t *testing.T) {
 	t.Parallel()
 	s, key, operator := nodetest.New(t, nodetest.Options{}), randomKey(t), contract.Call{Operator: true}

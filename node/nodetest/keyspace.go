@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -21,6 +22,19 @@ func Exec(s contract.Applications, key session.Key, name string, args ...string)
 		return keyspace.Reply{}, result.Err
 	}
 	return result.Replies[0], nil
+}
+
+// FillCache stores plain keys without a TTL, whose incompressible values have about that many bytes together.
+func FillCache(t T, s contract.Applications, key session.Key, bytes int) {
+	t.Helper()
+	value := make([]byte, 50_000)
+	for i := range bytes / len(value) {
+		_, _ = rand.Read(value) // never fails
+		reply, err := Exec(s, key, "set", fmt.Sprint("cache:", i), string(value))
+		if err != nil || reply.Kind == keyspace.KindError {
+			t.Fatalf("fill the cache: %v %v", reply, err)
+		}
+	}
 }
 
 // SaveSession stores a session for two hours, as express-session with Passport does. id has at most 32 letters and

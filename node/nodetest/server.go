@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
@@ -169,6 +170,15 @@ func (s *Server) AddUser(t T, name, password string, roles ...session.Role) sess
 		t.Fatalf("log %s in: %v", name, err)
 	}
 	return issued.Key
+}
+
+// ReportMemory gives the cluster the memory budget of a node with that many bytes. Until then it has none.
+func (s *Server) ReportMemory(t T, bytes int64) {
+	t.Helper()
+	report := &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{ReportMemory: &fsmpb.ReportMemory{Bytes: bytes}}}
+	if _, _, err := s.Log.Submit(context.Background(), report); err != nil {
+		t.Fatalf("report the memory: %v", err)
+	}
 }
 
 // SessionCount returns the number of sessions.

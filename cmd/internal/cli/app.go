@@ -103,6 +103,7 @@ func (p *Program) appAddCommand() *cobra.Command {
 		if err != nil {
 			return r.addHintIfApplicationExists(ctx, args[0], err)
 		}
+		r.printWarnings(r.quotaWarnings(ctx))
 		return r.printApplicationRedisURL(created)
 	})
 }
@@ -149,6 +150,9 @@ func (p *Program) appSetCommand() *cobra.Command {
 		a, _, err := r.UpdateApplication(ctx, args[0], flags.change(c))
 		if err != nil {
 			return err
+		}
+		if c.Flags().Changed("max-memory") {
+			r.printWarnings(r.quotaWarnings(ctx))
 		}
 		return r.printMessage(apiv1.FromApplication(a), "application %s updated", a.Name)
 	})

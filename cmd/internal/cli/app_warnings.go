@@ -38,6 +38,27 @@ func (r *clusterClient) incompleteRevocationWarnings(ctx context.Context, f sess
 	return warnings
 }
 
+// quotaWarnings returns warnings about the applications that get less than their fixed quota, or exceed the quota in
+// force. A new or changed quota can cause both for any application.
+func (r *clusterClient) quotaWarnings(ctx context.Context) (warnings []string) {
+	all, _, err := r.ListApplications(ctx)
+	if err != nil {
+		return []string{"the quotas could not be checked: " + err.Error()}
+	}
+	for _, a := range all {
+		quota := a.Usage.QuotaBytes
+		if quota > 0 && quota < a.MaxMemoryBytes {
+			warnings = append(warnings, fmt.Sprintf("%s gets %s, because the memory budget has no room for its fixed quota",
+				a.Name, formatMemoryUsage(quota, a.MaxMemoryBytes)))
+		}
+		if quota > 0 && a.Usage.MemoryBytes > quota {
+			warnings = append(warnings, fmt.Sprintf("%s now uses %s, so its writes evict keys or fail",
+				a.Name, formatMemoryUsage(a.Usage.MemoryBytes, quota)))
+		}
+	}
+	return warnings
+}
+
 func (r *clusterClient) printWarnings(warnings []string) {
 	for _, warning := range warnings {
 		fmt.Fprintln(r.program.Stderr, "warning:", warning)

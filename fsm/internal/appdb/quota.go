@@ -19,6 +19,9 @@ const ErrPlainKeysOutOfMemory keyspace.Error = "OOM command not allowed when key
 // plainKeyQuota returns the part of a quota that plain keys may hold. The rest keeps a full cache from stopping logins.
 func plainKeyQuota(quota int64) int64 { return quota - quota/4 }
 
+// quotaForPlainKeys is the inverse of plainKeyQuota.
+func quotaForPlainKeys(bytes int64) int64 { return bytes + bytes/3 }
+
 // smallGrowthBytes is enough for a lock, a counter or an entry of an index.
 const smallGrowthBytes = 1 << 10
 
@@ -59,12 +62,17 @@ func (t *Table) memoryUse() memoryUse {
 		u.Total += outsideSessionTable
 		u.Held += outsideSessionTable + a.heldSessionBytes
 		u.Charged += plain + a.sessionBytes
-		u.requested += min(a.settings.MaxMemoryBytes, pool)
-		if a.settings.MaxMemoryBytes == 0 {
-			u.sharing++
-		}
+		u.addRequest(a.settings.MaxMemoryBytes, pool, 1)
 	}
 	return u
+}
+
+// addRequest counts an application's MaxMemoryBytes (delta = 1), or undoes that (delta = -1).
+func (u *memoryUse) addRequest(maxBytes, pool, delta int64) {
+	u.requested += delta * min(maxBytes, pool)
+	if maxBytes == 0 {
+		u.sharing += delta
+	}
 }
 
 // MemoryBytes returns the accounted bytes of the whole state, and of all applications.
