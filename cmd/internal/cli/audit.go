@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/session"
@@ -20,6 +21,7 @@ import (
 // auditFlags select audit log records.
 type auditFlags struct {
 	user, session, clientIP string
+	event                   session.EventKind
 	since, until            timeFlag
 	limit                   int
 }
@@ -63,6 +65,8 @@ as arguments; - is standard input. With audit.nodes: leader, pass the files of a
 	c.Flags().StringVar(&f.user, "of-user", "", "filter by user")
 	c.Flags().StringVar(&f.session, "session", "", "filter by session ID")
 	c.Flags().StringVar(&f.clientIP, "client-ip", "", "filter by client IP address")
+	c.Flags().Var(newEnumFlag(&f.event, contract.AuditEventKinds()...), "event",
+		"filter by kind of event, such as login_failed")
 	c.Flags().Var(&f.since, "since", "start time: 24h (ago), 2026-03-01 (UTC) or 2026-03-01T09:30:00Z")
 	c.Flags().Var(&f.until, "until", "end time (exclusive), in the same formats as --since")
 	c.Flags().IntVar(&f.limit, "limit", 1000, "maximum number of records, keeping the newest; 0 for all")
@@ -71,7 +75,7 @@ as arguments; - is standard input. With audit.nodes: leader, pass the files of a
 }
 
 func (f auditFlags) toQuery() (audit.Query, error) {
-	q := audit.Query{From: f.since.at, Until: f.until.at, Limit: f.limit}
+	q := audit.Query{Event: string(f.event), From: f.since.at, Until: f.until.at, Limit: f.limit}
 	var err error
 	if f.user != "" {
 		if q.User, err = username.FoldOwner(f.user); err != nil {

@@ -44,7 +44,8 @@ func TestAudit_Search(t *testing.T) {
 		"audit --of-user eve": {
 			"No records found. The audit log starts at 2026-03-01T09:30:00.120Z.",
 		},
-		"audit --limit 1": {"bob", "only the newest 1; --limit 0 shows all"},
+		"audit --event login_failed": {"bob", "could not log in"},
+		"audit --limit 1":            {"bob", "only the newest 1; --limit 0 shows all"},
 	} {
 		out := x.must(line)
 		for _, part := range want {
