@@ -2734,7 +2734,7 @@ components:
       type: object
       required:
         [memory_bytes, quota_bytes, users_recognised, user_sessions, unreadable_sessions, sessions_without_ttl,
-         plain_keys, incidents]
+         plain_keys, plain_key_bytes, plain_key_quota_bytes, incidents]
       properties:
         memory_bytes:
           type: integer
@@ -2754,6 +2754,11 @@ components:
           x-go-name: SessionsWithoutTTL
           description: Sessions to which the library gave no TTL. They end only if the policy has a timeout.
         plain_keys: {type: integer, description: Keys that are not sessions.}
+        plain_key_bytes: {type: integer, format: int64, description: The part of `memory_bytes` that is not sessions.}
+        plain_key_quota_bytes:
+          type: integer
+          format: int64
+          description: The limit of `plain_key_bytes`, which is three quarters of `quota_bytes`.
         incidents:
           type: array
           items: {$ref: "#/components/schemas/Incident"}
@@ -2809,7 +2814,7 @@ components:
           type: string
           description: |
             `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
-            `overloaded` or `login_after_revoke`.
+            `overloaded`, `buffers_full` or `login_after_revoke`.
         detail: {type: string, description: "A command's name or a key class; never a key or value."}
         count: {type: integer, format: int64}
         last_at: {type: string, format: date-time}

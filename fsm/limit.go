@@ -204,21 +204,24 @@ func errSessionLimit(field string) *session.Error {
 	return &session.Error{Code: session.CodeSessionLimit, Field: field, Message: text}
 }
 
-// SessionLimitUsage returns the highest utilization, as a fraction, of any policy's or the cluster's max_sessions limit
-// that rejects logins when full. It returns 0 if there is no such limit.
-func (m *Machine) SessionLimitUsage() float64 { return withReadLock(m, (*state).sessionLimitUsage) }
+// SessionLimitUsage returns the used fraction of each max_sessions limit that rejects logins when it is full, by the
+// name of its policy. The name "" stands for the cluster's limit, whose usage is 0 if there is no such limit.
+func (m *Machine) SessionLimitUsage() map[string]float64 {
+	return withReadLock(m, (*state).sessionLimitUsage)
+}
 
-func (s *state) sessionLimitUsage() (greatest float64) {
-	use := func(limit int, o session.OnLimit, scope limitScope) {
+func (s *state) sessionLimitUsage() map[string]float64 {
+	usage := map[string]float64{"": 0}
+	add := func(policy string, limit int, o session.OnLimit, scope limitScope) {
 		if limit > 0 && !o.Evicts() {
-			greatest = max(greatest, float64(scope.count())/float64(limit))
+			usage[policy] = float64(scope.count()) / float64(limit)
 		}
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {
-			use(p.MaxSessions, p.OnLimit, policyScope{s: s, policy: uint8(i), countPermanent: p.PermanentCounted})
+			add(p.Name, p.MaxSessions, p.OnLimit, policyScope{s: s, policy: uint8(i), countPermanent: p.PermanentCounted})
 		}
 	}
-	use(s.limits.MaxSessions, s.limits.OnLimit, clusterScope{s: s})
-	return greatest
+	add("", s.limits.MaxSessions, s.limits.OnLimit, clusterScope{s: s})
+	return usage
 }

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -421,10 +422,11 @@ func TestLogin_RevokesChosenSession(t *testing.T) {
 func TestLimitUsed(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	want := func(share float64) {
+	type usage = map[string]float64
+	want := func(want usage) {
 		t.Helper()
-		if got := l.m.SessionLimitUsage(); got != share {
-			t.Errorf("the fullest limit is used by %v, want %v", got, share)
+		if got := l.m.SessionLimitUsage(); !maps.Equal(got, want) {
+			t.Errorf("got the usage %v, want %v", got, want)
 		}
 	}
 	policy := func(limit uint32, o fsmpb.OnLimit) {
@@ -433,17 +435,17 @@ func TestLimitUsed(t *testing.T) {
 		}))
 	}
 	l.must(create(trustedLogin(1, "ann")))
-	want(0)
+	want(usage{"": 0})
 	l.must(putLimits(&fsmpb.PutLimits{
 		MaxSessions: ptr(uint32(4)), OnLimit: fsmpb.OnLimit_ON_LIMIT_REJECT, Caller: system(),
 	}))
-	want(0.25)
+	want(usage{"": 0.25})
 	policy(2, fsmpb.OnLimit_ON_LIMIT_REJECT)
-	want(0.5)
+	want(usage{"": 0.25, "default": 0.5})
 	policy(1, fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST)
-	want(0.25)
+	want(usage{"": 0.25})
 	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}))
-	want(0)
+	want(usage{"": 0})
 }
 
 // While expired sessions may await removal, each login at a full limit searches that limit's sessions for one.

@@ -46,7 +46,8 @@ const (
 	IncidentOutOfMemory IncidentKind = "out_of_memory"
 	IncidentEvicted     IncidentKind = "evicted"
 	IncidentScriptLimit IncidentKind = "script_limit"
-	IncidentOverloaded  IncidentKind = "overloaded" // rejected beyond the application's fair share
+	IncidentOverloaded  IncidentKind = "overloaded"   // rejected beyond the application's fair share
+	IncidentBuffersFull IncidentKind = "buffers_full" // rejected beyond its share of a node's connection buffers
 
 	IncidentLoginAfterRevoke IncidentKind = "login_after_revoke" // see EventLoginAfterRevoke
 )

@@ -18,7 +18,7 @@ func FromApplication(a session.Application) Application {
 		Usage: ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
-			SessionsWithoutTTL: u.SessionsWithoutTTL,
+			SessionsWithoutTTL: u.SessionsWithoutTTL, PlainKeyBytes: u.PlainKeyBytes, PlainKeyQuotaBytes: u.PlainKeyQuotaBytes,
 			Incidents: mapSlice(u.Incidents, func(i session.Incident) Incident {
 				return Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: Timestamp(i.LastAt)}
 			}),
@@ -26,8 +26,7 @@ func FromApplication(a session.Application) Application {
 	}
 }
 
-// ToDomain is the inverse of FromApplication. Usage lacks Databases and the bytes of plain keys: only
-// INFO on the Redis port reports them.
+// ToDomain is the inverse of FromApplication. Usage lacks Databases, which only INFO on the Redis port reports.
 func (m Application) ToDomain() session.Application {
 	u := m.Usage
 	return session.Application{
@@ -37,7 +36,7 @@ func (m Application) ToDomain() session.Application {
 		Usage: session.ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
-			SessionsWithoutTTL: u.SessionsWithoutTTL,
+			SessionsWithoutTTL: u.SessionsWithoutTTL, PlainKeyBytes: u.PlainKeyBytes, PlainKeyQuotaBytes: u.PlainKeyQuotaBytes,
 			Incidents: mapSlice(u.Incidents, func(i Incident) session.Incident {
 				return session.Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
 			}),

@@ -300,6 +300,12 @@ type ApplicationUsage struct {
 	// MemoryBytes Accounted bytes of sessions, plain keys, scripts and subscriptions.
 	MemoryBytes int64 `json:"memory_bytes"`
 
+	// PlainKeyBytes The part of `memory_bytes` that is not sessions.
+	PlainKeyBytes int64 `json:"plain_key_bytes"`
+
+	// PlainKeyQuotaBytes The limit of `plain_key_bytes`, which is three quarters of `quota_bytes`.
+	PlainKeyQuotaBytes int64 `json:"plain_key_quota_bytes"`
+
 	// PlainKeys Keys that are not sessions.
 	PlainKeys int `json:"plain_keys"`
 
@@ -578,7 +584,7 @@ type Incident struct {
 	Detail string `json:"detail"`
 
 	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
-	// `overloaded` or `login_after_revoke`.
+	// `overloaded`, `buffers_full` or `login_after_revoke`.
 	Kind   session.IncidentKind `json:"kind"`
 	LastAt Timestamp            `json:"last_at"`
 }

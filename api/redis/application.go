@@ -23,8 +23,9 @@ type sharedApplicationState struct {
 	// largeRejections is separate, or it would lengthen the pauses of all other connections.
 	largeRejections fairqueue.RejectionPacer
 
-	logins, commands, blocked atomic.Int64
-	logged                    sync.Map // of unsupportedError, a fixed set
+	logins, commands, blocked      atomic.Int64
+	commandBytes, batchNanoseconds atomic.Int64
+	logged                         sync.Map // of unsupportedError, a fixed set
 
 	stats    commandStats
 	slowLog  slowLog
@@ -48,6 +49,13 @@ func (s *Server) getOrCreateApplicationState(a session.Application) *sharedAppli
 		}
 	}
 	return app
+}
+
+// applicationStates returns the state of each application that has connected since the server's start.
+func (s *Server) applicationStates() []*sharedApplicationState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.applications))
 }
 
 func (a *sharedApplicationState) addConn(c *conn) {

@@ -101,10 +101,14 @@ func (c *conn) executeBatch() {
 		return
 	}
 	start, b := time.Now(), c.batch
+	app := c.app // a revocation of the key clears c.app
 	for pending, transactions := b.pending, b.transactions; len(pending) > 0 && c.canSendReplies(); {
 		began := time.Now()
 		results := c.execFirstTransactions(transactions)
 		took := time.Since(began)
+		if app != nil {
+			app.batchNanoseconds.Add(took.Nanoseconds())
+		}
 		transactions = transactions[len(results):]
 		c.pipeline.removeRejected(pending, results)
 		size := 0
@@ -285,6 +289,7 @@ func (c *conn) countCommand(r request, failed bool) {
 	}
 	c.server.metrics.commands.WithLabelValues(r.command.name, result).Inc()
 	c.app.commands.Add(1)
+	c.app.commandBytes.Add(r.size())
 	c.app.stats.count(r, failed)
 	c.logIfSlow(r)
 }

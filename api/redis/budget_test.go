@@ -94,7 +94,10 @@ func TestBudget_IsolatesApplications(t *testing.T) {
 	hog, w, large := h.open(), h.open(), "SET k "+strings.Repeat("x", 900<<10)
 	hog.play("+QUEUED", "MULTI", large)
 	w.play("-OOM …", large)
-	h.awaitIncident(session.IncidentOutOfMemory, "connection buffers")
+	h.awaitIncident(session.IncidentBuffersFull, "")
+	if log := h.log.String(); !strings.Contains(log, `connection buffers is full" application=shop`) {
+		t.Errorf("the log does not name the application:\n%s", log)
+	}
 	w.play("+OK", "SET k small")
 	h.otherApplication().open().play("+OK", "SET k "+strings.Repeat("x", 500<<10))
 	h.wantExceeded("shop", "buffers", 1)

@@ -30,8 +30,11 @@ func (c *conn) sendError(err error) {
 				slog.String("application", c.app.name), slog.String("command", string(feature)))
 		}
 	case errors.Is(err, resp.ErrBuffersFull):
-		c.keyspace.Report(session.IncidentOutOfMemory, "connection buffers")
+		c.keyspace.Report(session.IncidentBuffersFull, "")
 		c.server.metrics.quotaExceeded.WithLabelValues(c.app.name, quotaBuffers).Inc()
+		c.server.quotaLog.Log(c.server.config.Logger, slog.LevelWarn, quotaBuffers+" of "+c.app.name,
+			"rejecting the commands of an application whose share of the connection buffers is full",
+			slog.String("application", c.app.name))
 	}
 	c.out.WriteReply(keyspace.ErrorReply(err))
 }

@@ -59,7 +59,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	}
 	for _, c := range []prometheus.Collector{
 		m.commands, m.duration, m.unknown, m.authFailures, m.handshakeFailures, m.closedSubscribers,
-		m.quotaExceeded, newShareCollector(s),
+		m.quotaExceeded, newApplicationCollector(s),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_buffer_bytes",
 			Help: "Memory that connections hold for commands, transactions, subscriptions and unsent replies.",
@@ -69,8 +69,7 @@ func newMetrics(s *Server) (*metrics, error) {
 		}, func() float64 { return float64(s.connections.Stats().Open) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_redis_connections_rejected_total",
-			Help: "Connections that were closed before AUTH, at a limit of connections, or because their client left during " +
-				"a long wait.",
+			Help: "Connections that were closed at a limit of connections, or because their client left during a long wait.",
 		}, func() float64 {
 			stats := s.connections.Stats()
 			return float64(stats.Rejected + stats.Evicted)
@@ -81,39 +80,4 @@ func newMetrics(s *Server) (*metrics, error) {
 		}
 	}
 	return m, nil
-}
-
-// shareCollector reports what each application that has connections holds.
-type shareCollector struct {
-	server                   *Server
-	connections, bufferBytes *prometheus.Desc
-}
-
-func newShareCollector(s *Server) shareCollector {
-	labels := []string{"application"}
-	return shareCollector{
-		server: s,
-		connections: prometheus.NewDesc("hydrastore_redis_application_connections",
-			"Authenticated connections of an application.", labels, nil),
-		bufferBytes: prometheus.NewDesc("hydrastore_redis_application_buffer_bytes",
-			"The part of hydrastore_redis_buffer_bytes that an application holds.", labels, nil),
-	}
-}
-
-// Describe implements prometheus.Collector.
-func (c shareCollector) Describe(out chan<- *prometheus.Desc) {
-	out <- c.connections
-	out <- c.bufferBytes
-}
-
-// Collect implements prometheus.Collector.
-func (c shareCollector) Collect(out chan<- prometheus.Metric) {
-	s := c.server
-	for name, connections := range s.shares.counts() {
-		s.mu.Lock()
-		app := s.applications[name]
-		s.mu.Unlock()
-		out <- prometheus.MustNewConstMetric(c.connections, prometheus.GaugeValue, float64(connections), name)
-		out <- prometheus.MustNewConstMetric(c.bufferBytes, prometheus.GaugeValue, float64(s.budget.heldBy(app)), name)
-	}
 }

@@ -19,17 +19,7 @@ func fourteenConnections(c *redis.Config) { c.MaxConnections, c.MaxConnectionsPe
 // wantExceeded checks an application's count in hydrastore_redis_quota_exceeded_total.
 func (h *fixture) wantExceeded(application, quota string, want float64) {
 	h.t.Helper()
-	families, _ := h.metrics.Gather()
-	got := -1.0
-	for _, f := range families {
-		for _, m := range f.Metric {
-			if f.GetName() == "hydrastore_redis_quota_exceeded_total" &&
-				m.Label[0].GetValue() == application && m.Label[1].GetValue() == quota {
-				got = m.Counter.GetValue()
-			}
-		}
-	}
-	if got != want {
+	if got := h.counter("hydrastore_redis_quota_exceeded_total", application, quota); got != want {
 		h.t.Errorf("%s exceeded its %s %v times, want %v", application, quota, got, want)
 	}
 }

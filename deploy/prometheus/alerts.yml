@@ -88,12 +88,14 @@ groups:
           description: Check its disk and CPU. Another node leads now.
 
       - alert: HydrastoreSessionLimit
-        expr: max by (job) (hydrastore_session_limit_used) > 0.9
+        expr: max by (job, policy) (hydrastore_session_limit_used) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of a session limit is used. At 100% logins are rejected."
-          description: Raise the limit of the policy or the cluster, or revoke unneeded sessions.
+          summary: >-
+            {{ with $labels.policy }}The policy {{ . }}{{ else }}The cluster{{ end }} uses
+            {{ $value | humanizePercentage }} of its session limit. At 100% logins are rejected.
+          description: Raise the limit, or revoke unneeded sessions. hydrastore user list shows who holds them.
 
       - alert: HydrastoreMemoryBudget
         expr: max by (job) (hydrastore_user_memory_used) > 0.7
@@ -105,11 +107,10 @@ groups:
 
       - alert: HydrastoreApplicationShare
         expr: sum by (job, application, quota) (increase(hydrastore_redis_quota_exceeded_total[5m])) > 0
-        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The application {{ $labels.application }} exceeds its share of Redis {{ $labels.quota }}."
-          description: Look for leaked connections, open transactions or unread replies in that application.
+          description: Look for leaked connections, many large commands, open transactions or unread replies.
 
       - alert: HydrastoreApplicationMemory
         expr: |
@@ -124,7 +125,7 @@ groups:
       - alert: HydrastoreApplicationErrors
         expr: |
           max by (job, application, kind)
-            (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded"})
+            (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded|buffers_full"})
             > (
               max by (job, application, kind) (max_over_time(hydrastore_application_incidents_total[5m] offset 15m))
               # a series that is younger than that
@@ -155,10 +156,11 @@ groups:
         expr: |
           sum by (job) (rate(hydrastore_password_attempts_total{outcome=~"invalid|throttled"}[5m]))
             > 1 + sum by (job) (rate(hydrastore_password_attempts_total{outcome="success"}[5m]))
+          or sum by (job) (rate(hydrastore_password_attempts_total{outcome="throttled"}[5m])) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Most password attempts fail, because of an attack or an application with an old password.
+          summary: Many password attempts fail, because of an attack or an application with an old password.
           description: The audit log lists the users and addresses. Block attacking addresses at your proxy.
 
       - alert: HydrastoreSessionsUnconfirmed

@@ -92,6 +92,27 @@ tests:
           - {labels: '{alertname="HydrastoreRequestsFail"}', value: 1}
           - {labels: '{alertname="HydrastorePasswordGuessing"}', value: 1}
 
+  - name: many logins succeed, and one password attempt a second is throttled
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="throttled"}', values: "0+60x30"}
+      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="success"}', values: "0+600x30"}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="HydrastorePasswordGuessing"}', value: 1}]
+
+  - name: an application loses connections at its share once, in minute 10
+    interval: 1m
+    input_series:
+      - series: 'hydrastore_redis_quota_exceeded_total{job="hydrastore", application="shop", quota="connections"}'
+        values: "0x9 270x20"
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: [{labels: '{alertname="HydrastoreApplicationShare"}', value: 1}]
+      - {expr: *firing, eval_time: 20m}
+
   - name: the only backup runs after 10 hours
     interval: 5m
     input_series:

@@ -10,7 +10,7 @@ import (
 func IncidentKinds() []session.IncidentKind {
 	return []session.IncidentKind{
 		session.IncidentUnsupported, session.IncidentTooLarge, session.IncidentStaleWrite, session.IncidentOutOfMemory,
-		session.IncidentEvicted, session.IncidentOverloaded,
+		session.IncidentEvicted, session.IncidentOverloaded, session.IncidentBuffersFull,
 		session.IncidentScriptLimit, session.IncidentLoginAfterRevoke,
 	}
 }

@@ -26,9 +26,11 @@ func (sm *stateMetrics) collectState(out metric.SampleWriter) {
 	out.Gauge("sessions",
 		"Sessions, including expired ones not yet removed. Sessions local to another node are excluded.",
 		float64(stats.Sessions))
-	out.Gauge("session_limit_used",
-		"Highest used fraction of a limit that rejects logins when it is full: the cluster's, or a policy's max_sessions.",
-		sm.fsm.SessionLimitUsage())
+	for policy, used := range sm.fsm.SessionLimitUsage() {
+		out.Gauge("session_limit_used",
+			"Used fraction of a max_sessions that rejects logins when it is full, by policy; the cluster's has no policy.",
+			used, "policy", policy)
+	}
 	out.Gauge("users", "User accounts.", float64(stats.Users))
 	out.Gauge("idempotency_records", "Remembered Idempotency-Keys.", float64(stats.IdempotencyRecords))
 	out.Gauge("used_challenges",

@@ -3,6 +3,7 @@ package apps
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"google.golang.org/protobuf/proto"
@@ -224,6 +225,10 @@ func (s *ApplicationService) withAdvice(a session.Application) session.Applicati
 	a = s.kv.WithRevocationWarnings(a)
 	if policy, _ := s.fsm.Policy(a.Policy); a.Usage.SessionsWithoutTTL > 0 && !policy.HasTimeout() {
 		a.Notes = append(a.Notes, contract.UnlimitedSessionsNote(a.Policy))
+	}
+	if account, _ := s.fsm.User(a.Name); account.Disabled {
+		a.Notes = append(a.Notes, fmt.Sprintf("The application is disabled and cannot connect. "+
+			"Run `hydrastore user enable %s`, and then `hydrastore app key %[1]s` for a new key.", a.Name))
 	}
 	return a
 }

@@ -44,7 +44,8 @@ func appDetailsTable(a session.Application) *table {
 	t.addRow("memory", formatMemoryUsage(a.Usage.MemoryBytes, a.Usage.QuotaBytes))
 	t.addRow("sessions", fmt.Sprintf("%d (%d with a user, %d unreadable, %d without a TTL)",
 		a.Sessions, a.Usage.UserSessions, a.Usage.UnreadableSessions, a.Usage.SessionsWithoutTTL))
-	t.addRow("plain keys", strconv.Itoa(a.Usage.PlainKeys))
+	t.addRow("plain keys", fmt.Sprintf("%d (%s)",
+		a.Usage.PlainKeys, formatMemoryUsage(a.Usage.PlainKeyBytes, a.Usage.PlainKeyQuotaBytes)))
 	if len(a.Usage.Incidents) == 0 {
 		t.addRow("incidents", "none")
 	}

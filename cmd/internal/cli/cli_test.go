@@ -156,8 +156,9 @@ func TestCommands(t *testing.T) {
 		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.1 KiB of 64 MiB"}},
 		{line: "app show shop", out: []string{
 			"session patterns  sess:{id}", "scripts           false", "max memory        64 MiB", "2.1 KiB of 64 MiB",
-			"plain keys        7",
+			"plain keys        7 (", " of 48 MiB)",
 		}},
+		{before: "user disable shop", line: "app show shop", out: []string{"disabled", "hydrastore user enable shop"}},
 		{line: "app show shop -o json", out: []string{
 			`"sess:{id}"`, `"sessions": 2`, `"quota_bytes": 67108864`, `"eviction": "noeviction"`,
 		}},

@@ -1,0 +1,49 @@
+package redis_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+// counter returns the value of the series with these label values, in the order of their names, or -1 if there is none.
+func (h *fixture) counter(name string, labels ...string) float64 {
+	families, _ := h.metrics.Gather()
+	for _, f := range families {
+		for _, m := range f.Metric {
+			var values []string
+			for _, l := range m.Label {
+				values = append(values, l.GetValue())
+			}
+			if f.GetName() == name && slices.Equal(values, labels) {
+				return m.Counter.GetValue()
+			}
+		}
+	}
+	return -1
+}
+
+// PHP opens a connection for each request, so a busy application often has none.
+func TestMetrics_CountLoadOfEachApplicationBeyondItsConnections(t *testing.T) {
+	t.Parallel()
+	const prefix = "hydrastore_redis_application_"
+	h := start(t)
+	h.otherApplication().open()
+	w := h.open()
+	commands, bytes := h.counter(prefix+"commands_total", "shop"), h.counter(prefix+"command_bytes_total", "shop")
+	w.play("+OK", "SET k "+strings.Repeat("x", 1000), "SET k v")
+	w.Close()
+	testutil.Eventually(t, "the end of the connection", func() bool { return h.held() == 0 })
+	if got := h.counter(prefix+"commands_total", "shop") - commands; got != 2 {
+		t.Errorf("got %v commands, want 2", got)
+	}
+	if got := h.counter(prefix+"command_bytes_total", "shop") - bytes; got != 1009 {
+		t.Errorf("got %v bytes, want 1009", got)
+	}
+	shop, blog := h.counter(prefix+"batch_seconds_total", "shop"), h.counter(prefix+"batch_seconds_total", "blog")
+	if shop <= 0 || blog != 0 {
+		t.Errorf("got %v s for the shop and %v s for the idle blog", shop, blog)
+	}
+}
