@@ -121,10 +121,12 @@ func (s *state) mayRevokeByIdentity(by caller, source identitySource) bool {
 
 // IdentityOwner returns a user whom c logs out, or the zero KeyOwner if there is none.
 func (m *Machine) IdentityOwner(c *fsmpb.RevokeIdentity) KeyOwner {
-	if len(c.RealmUsers) > 0 {
-		return KeyOwner{Name: c.RealmUsers[0]}
-	}
 	return withReadLock(m, func(s *state) KeyOwner {
+		for _, name := range c.RealmUsers {
+			if s.users.find(name) != 0 { // a provider can name any number of unknown ones
+				return KeyOwner{Name: name}
+			}
+		}
 		user := s.users.bySubject.Get(identityHash(c.SubjectHash))
 		if oldest := s.sessions.oldestOfEachSource(revokedIdentity(c)); len(oldest) > 0 {
 			user = s.sessions.at(s.sessions.order.Find(oldest[0].seq)).user

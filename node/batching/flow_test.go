@@ -142,6 +142,28 @@ func TestFlowOf_LogoutOfProviderHasOwnShareForItsUser(t *testing.T) {
 	}
 }
 
+func TestFlowOf_LogoutsOfUnknownRealmUsersHaveOneShare(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{})
+	shop, err := s.CreateApplication(t.Context(), contract.Call{Operator: true},
+		session.Application{Name: "shop", Framework: "express"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodetest.SaveSession(t, s, shop.Key, "1", "ann")
+	m := copyState(t, s)
+	shareOf := func(users ...string) batching.Flow {
+		logout := &fsmpb.RevokeIdentity{Caller: &fsmpb.Caller{System: true}, RealmUsers: users}
+		return batching.FlowOf(&fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: logout}}, m).Share()
+	}
+	if bob, cid := shareOf("shop/bob"), shareOf("shop/cid"); bob != cid {
+		t.Errorf("unknown users have the shares %+v and %+v, want one", bob, cid)
+	}
+	if ann := shareOf("blog/ann", "shop/ann"); ann.Owner.Name != "shop/ann" {
+		t.Errorf("got the share %+v, want that of the user with a session", ann)
+	}
+}
+
 func copyState(t *testing.T, s *nodetest.Server) *fsm.Machine {
 	t.Helper()
 	state, err := s.Log.Snapshot()
