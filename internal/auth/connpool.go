@@ -36,8 +36,9 @@ func (s ldapServer) address() string { return net.JoinHostPort(s.host, s.port) }
 // server to try, and for how long. Reuse is safe because every login starts with a bind: a successful bind replaces the
 // connection's identity and a failed one makes it anonymous (RFC 4511 4.2.1).
 type directoryConn struct {
-	raw  *limitedConn // closing it interrupts every wait
-	ldap *ldap.Conn   // nil = not connected
+	raw     net.Conn     // closing it interrupts every wait
+	limited *limitedConn // above TLS
+	ldap    *ldap.Conn   // nil = not connected
 }
 
 func (c *directoryConn) close() {
@@ -148,10 +149,10 @@ var errNoResponse = errors.New("the directory is not responding")
 func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error {
 	raw := c.raw
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	raw.resetLimit()
+	c.limited.resetLimit()
 	err := f(c.ldap)
 	inTime := stop()
-	if raw.hasExceededLimit() { // another server would send the same
+	if c.limited.hasExceededLimit() { // another server would send the same
 		c.close()
 		return errLookupTooLarge()
 	}
@@ -189,49 +190,4 @@ func withShareOfTimeout(ctx context.Context, shares int) (context.Context, conte
 		return context.WithCancel(ctx)
 	}
 	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(shares))
-}
-
-// connectToServer connects to a server and sets up TLS before any other operation.
-func (p *connPool) connectToServer(ctx context.Context, s ldapServer) (*directoryConn, error) {
-	raw, err := p.dial(ctx, "tcp", s.address())
-	if err != nil {
-		return nil, err
-	}
-	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	c, err := p.setUpTLS(ctx, s, &limitedConn{Conn: raw})
-	if stopped := stop(); err == nil && !stopped {
-		err = context.Cause(ctx)
-	}
-	if err != nil {
-		raw.Close()
-		if ctx.Err() != nil {
-			err = context.Cause(ctx)
-		}
-		return nil, err
-	}
-	return c, nil
-}
-
-func (p *connPool) setUpTLS(ctx context.Context, s ldapServer, raw *limitedConn) (*directoryConn, error) {
-	config := p.tls.Clone()
-	config.ServerName = s.host
-	if s.tls {
-		secured := tls.Client(raw, config)
-		if err := secured.HandshakeContext(ctx); err != nil {
-			return nil, fmt.Errorf("TLS: %w", err)
-		}
-		c := ldap.NewConn(secured, true)
-		c.Start()
-		return &directoryConn{raw: raw, ldap: c}, nil
-	}
-	c := ldap.NewConn(raw, false)
-	c.Start()
-	if s.startTLS {
-		if err := c.StartTLS(config); err != nil {
-			raw.Close()
-			c.Close()
-			return nil, fmt.Errorf("StartTLS: %w", err)
-		}
-	}
-	return &directoryConn{raw: raw, ldap: c}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"slices"
@@ -415,6 +416,35 @@ func TestDirectory_LimitsResponsesAboutEachUser(t *testing.T) {
 	}
 }
 
+func TestDirectory_LimitsElementsAboutEachUser(t *testing.T) {
+	t.Parallel()
+	server := fakeDirectory(t, func(operation byte, request string) [][]byte {
+		if operation == bindRequest {
+			return [][]byte{ldapResult(bindResponse, ldap.LDAPResultSuccess)}
+		}
+		values := 6000
+		if strings.Contains(request, "many") {
+			values = 10_000
+		}
+		name := tlv(0x30, tlv(0x04, []byte("sAMAccountName")), tlv(0x31, tlv(0x04, []byte("Ada"))))
+		info := tlv(0x30, tlv(0x04, []byte("info")), tlv(0x31, slices.Repeat([][]byte{tlv(0x04, []byte("x"))}, values)...))
+		found := tlv(searchEntry, tlv(0x04, []byte("cn=ada,"+slapdtest.BaseDN)), tlv(0x30, name, info))
+		return [][]byte{found, ldapResult(searchDone, ldap.LDAPResultSuccess)}
+	})
+	c := auth.DefaultDirectoryConfig(auth.Microsoft)
+	c.Servers, c.Insecure, c.BaseDN, c.Domain = []string{server}, true, slapdtest.BaseDN, "CORP"
+	c.MaxConnections, c.Timeout = 1, time.Minute
+	d := newDirectory(t, c)
+	if _, err := d.Authenticate(t.Context(), `corp\many`, "right"); session.CodeOf(err) != session.CodeTooLarge {
+		t.Errorf("got %v, want %s", err, session.CodeTooLarge)
+	}
+	for range 3 { // together, they exceed the limit
+		if _, err := d.Authenticate(t.Context(), `corp\ada`, "right"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // fakeDomain serves a domain with one user in a nested group, and reports bound as the authorization identity.
 func fakeDomain(t *testing.T, bound string) string {
 	t.Helper()
@@ -485,11 +515,14 @@ func TestDirectory_Timeout(t *testing.T) {
 		return func() *auth.Directory { return newDirectory(t, c) }
 	}
 	insecure := openLDAP(t, stopped)
-	insecure.Insecure = true
+	insecure.Insecure, insecure.Timeout = true, timeout
+	ignoresBinds := insecure
+	ignoresBinds.Servers = []string{fakeDirectory(t, func(byte, string) [][]byte { return nil })}
 	for name, open := range map[string]func() *auth.Directory{
 		"in the TLS handshake": silent(openLDAP(t, stopped), "ldaps://"),
 		"in StartTLS":          silent(openLDAP(t, stopped), "ldap://"),
-		"in the bind":          silent(insecure, "ldap://"),
+		"without TLS":          silent(insecure, "ldap://"),
+		"in the bind":          func() *auth.Directory { return newDirectory(t, ignoresBinds) },
 		"on a kept connection": func() *auth.Directory { return frozen },
 	} {
 		var (
@@ -501,6 +534,9 @@ func TestDirectory_Timeout(t *testing.T) {
 			d = open()
 			begin = time.Now()
 			_, err = d.Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
+			if name == "in the bind" {
+				return !strings.Contains(fmt.Sprint(err), "connect:")
+			}
 			return err == nil || !strings.Contains(err.Error(), "dial tcp")
 		})
 		if took := time.Since(begin); outcome(err) != "unknown" || took > late {
@@ -556,26 +592,15 @@ func TestDirectory_ReusesConnections(t *testing.T) {
 // Active Directory expects DOMAIN\user as the bind name.
 func TestDirectory_MicrosoftBindName(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
 	received := make(chan string, 1)
-	go func() {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		defer c.Close()
-		request := make([]byte, 512)
-		n, _ := c.Read(request)
-		received <- string(request[:n])
-	}()
+	server := fakeDirectory(t, func(_ byte, request string) [][]byte {
+		received <- request
+		return [][]byte{ldapResult(bindResponse, ldap.LDAPResultBusy)}
+	})
 	c := auth.DefaultDirectoryConfig(auth.Microsoft)
-	c.Servers, c.Insecure, c.BaseDN, c.Domain = []string{"ldap://" + l.Addr().String()}, true, slapdtest.BaseDN, "CORP"
+	c.Servers, c.Insecure, c.BaseDN, c.Domain = []string{server}, true, slapdtest.BaseDN, "CORP"
 	if _, err := newDirectory(t, c).Authenticate(t.Context(), `corp\ada`, "secret of ada"); outcome(err) != "unknown" {
-		t.Errorf("a server that hangs up: got %s (%v)", outcome(err), err)
+		t.Errorf("a busy server: got %s (%v)", outcome(err), err)
 	}
 	if got := <-received; !strings.Contains(got, `CORP\ada`) || !strings.Contains(got, "secret of ada") {
 		t.Errorf("the server received %q", got)

@@ -39,5 +39,8 @@ func (h *Hasher) BeforeHash(f func()) {
 	}
 }
 
+// NewElementScanner returns the method scan of a new elementScanner.
+func NewElementScanner() (scan func([]byte) int64) { return new(elementScanner).scan }
+
 // SetYield replaces runtime.Gosched.
 func (h *Hasher) SetYield(yield func()) { h.yield = yield }

@@ -2,15 +2,19 @@ package auth_test
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"net"
 	"testing"
+
+	"github.com/go-ldap/ldap/v3"
 )
 
 // Tags of the operations that the fake directory handles (RFC 4511).
 const (
 	bindRequest      = 0x60
 	bindResponse     = 0x61
+	searchRequest    = 0x63
 	searchEntry      = 0x64
 	searchDone       = 0x65
 	extendedRequest  = 0x77
@@ -47,12 +51,21 @@ func serveFake(c net.Conn, respond func(byte, string) [][]byte) {
 			return
 		}
 		id := message[:2+int(message[1])] // the message's number, an INTEGER
-		for _, response := range respond(message[len(id)], string(message)) {
+		responses := [][]byte{ldapResult(searchDone, ldap.LDAPResultInsufficientAccessRights)}
+		if !readsRootDSE(message[len(id):]) {
+			responses = respond(message[len(id)], string(message))
+		}
+		for _, response := range responses {
 			if _, err := c.Write(tlv(0x30, id, response)); err != nil {
 				return
 			}
 		}
 	}
+}
+
+// readsRootDSE reports whether a short operation is a search with an empty base.
+func readsRootDSE(operation []byte) bool {
+	return len(operation) > 2 && operation[0] == searchRequest && bytes.HasPrefix(operation[2:], []byte{0x04, 0})
 }
 
 // readTLV reads one BER element and returns its content.

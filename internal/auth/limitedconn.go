@@ -12,9 +12,12 @@ import (
 )
 
 // maxLookupBytes limits a directory's responses about one user, who may be allowed to edit its own entry. It suffices
-// for maxGroups direct and as many nested groups with names of 200 bytes. Decoded, short values take many times their
-// size.
+// for maxGroups direct and as many nested groups with names of 200 bytes.
 const maxLookupBytes = 512 << 10
+
+// maxLookupElements limits the BER elements of those responses, because a decoded one takes hundreds of bytes however
+// short it is. A group takes five elements as the result of a search, and one as a value of memberOf.
+const maxLookupElements = 10 * maxGroups
 
 // maxResponseDepth limits the nesting of a directory's responses, for which RFC 4511 needs six levels. The decoder's
 // memory grows with the depth, so maxLookupBytes alone does not bound it.
@@ -27,32 +30,40 @@ func LimitDirectoryResponseDepth() { ber.MaxNestingDepth = maxResponseDepth }
 // errIncompleteLookup means that a limit has hidden whether a user is enabled and allowed.
 var errIncompleteLookup = errors.New("the lookup is incomplete")
 
-// errTooManyBytes is errIncompleteLookup for maxLookupBytes.
+// errTooManyBytes is errIncompleteLookup for maxLookupBytes or maxLookupElements.
 var errTooManyBytes = fmt.Errorf("%w: too many bytes", errIncompleteLookup)
 
 func errLookupTooLarge() error {
 	return &session.Error{Code: session.CodeTooLarge, Err: errTooManyBytes,
-		Message: fmt.Sprintf("the user's entry and groups in the directory exceed %d KiB; remove values of the e-mail "+
-			"attribute, or groups", maxLookupBytes>>10)}
+		Message: fmt.Sprintf("the user's entry and groups in the directory exceed %d KiB or %d elements; remove values "+
+			"of the e-mail attribute, or groups", maxLookupBytes>>10, maxLookupElements)}
 }
 
-// limitedConn fails its reads after maxLookupBytes. It is safe for concurrent use.
+// limitedConn fails its reads of LDAP messages after maxLookupBytes or maxLookupElements. One goroutine may read, and
+// any may call the other methods.
 type limitedConn struct {
 	net.Conn
-	received atomic.Int64
+	scanner         elementScanner
+	bytes, elements atomic.Int64
 }
 
 // Read implements net.Conn.
 func (c *limitedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.received.Add(int64(n))
+	c.bytes.Add(int64(n))
+	c.elements.Add(c.scanner.scan(p[:n]))
 	if c.hasExceededLimit() {
 		return 0, errLookupTooLarge()
 	}
 	return n, err
 }
 
-func (c *limitedConn) hasExceededLimit() bool { return c.received.Load() > maxLookupBytes }
+func (c *limitedConn) hasExceededLimit() bool {
+	return c.bytes.Load() > maxLookupBytes || c.elements.Load() > maxLookupElements
+}
 
 // resetLimit precedes each lookup.
-func (c *limitedConn) resetLimit() { c.received.Store(0) }
+func (c *limitedConn) resetLimit() {
+	c.bytes.Store(0)
+	c.elements.Store(0)
+}
