@@ -68,7 +68,7 @@ var errInvalidIDToken = errors.New("the ID token is not valid: check its signatu
 	"compare the clocks")
 
 // idTokenClaims verifies the ID token in a token response, and returns its claims; nil if there is no ID token.
-func (c *Client) idTokenClaims(ctx context.Context, metadata *oidc.Provider, tokens *oauth2.Token) (claimSet, error) {
+func (c *Client) idTokenClaims(ctx context.Context, metadata *providerMetadata, tokens *oauth2.Token) (claimSet, error) {
 	raw := rawIDToken(tokens)
 	if raw == "" {
 		return nil, nil
@@ -97,7 +97,7 @@ var errOtherSubject = errors.New("the provider returned the claims of another us
 // userInfoClaims returns the claims of the UserInfo endpoint, which must be about subject; nil if there is no such
 // endpoint.
 func (c *Client) userInfoClaims(
-	ctx context.Context, metadata *oidc.Provider, tokens *oauth2.Token, subject string,
+	ctx context.Context, metadata *providerMetadata, tokens *oauth2.Token, subject string,
 ) (claimSet, error) {
 	if metadata.UserInfoEndpoint() == "" {
 		return nil, nil

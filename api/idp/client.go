@@ -3,7 +3,6 @@ package idp
 import (
 	"cmp"
 	"crypto/cipher"
-	"slices"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
@@ -34,26 +33,10 @@ func (c *Client) Title() string { return cmp.Or(c.login.Title, c.login.Name) }
 // HasUser reports whether a user who has logged in through any provider belongs to this one.
 func (c *Client) HasUser(user string) bool { return c.names.has(user) }
 
-// documentOf returns the fields of a discovery document.
-func documentOf(metadata *oidc.Provider) (document claimSet) {
-	_ = metadata.Claims(&document) // discovery has decoded it before
-	return document
-}
-
-// authStyleOf returns how the client authenticates. Without it, x/oauth2 would repeat a failed request in the other
-// style, and providers treat a repeated code as theft.
-func authStyleOf(metadata *oidc.Provider) oauth2.AuthStyle {
-	methods := documentOf(metadata).texts("token_endpoint_auth_methods_supported")
-	if len(methods) > 0 && !slices.Contains(methods, "client_secret_basic") {
-		return oauth2.AuthStyleInParams
-	}
-	return oauth2.AuthStyleInHeader
-}
-
 // oauthConfig returns the configuration for authorization and token requests.
-func (c *Client) oauthConfig(metadata *oidc.Provider, redirectURI string) *oauth2.Config {
+func (c *Client) oauthConfig(metadata *providerMetadata, redirectURI string) *oauth2.Config {
 	endpoint := metadata.Endpoint()
-	endpoint.AuthStyle = authStyleOf(metadata)
+	endpoint.AuthStyle = metadata.authStyle
 	return &oauth2.Config{
 		ClientID: c.id, ClientSecret: c.login.ClientSecret(), Endpoint: endpoint, RedirectURL: redirectURI,
 		Scopes: append([]string{oidc.ScopeOpenID}, c.login.Scopes...),

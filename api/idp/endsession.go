@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -75,7 +74,7 @@ func reportFailedLookup(clients []*Client, cause error) (err error) {
 }
 
 // endSessionURL returns a request of OpenID Connect RP-Initiated Logout 1.0.
-func (c *Client) endSessionURL(metadata *oidc.Provider, idToken string, l Logout) (string, error) {
+func (c *Client) endSessionURL(metadata *providerMetadata, idToken string, l Logout) (string, error) {
 	to, err := endpointOf(metadata, "end_session_endpoint")
 	if err != nil {
 		return "", err
@@ -95,7 +94,7 @@ func (c *Client) endSessionURL(metadata *oidc.Provider, idToken string, l Logout
 
 // revokeInSlot is revoke with the provider's timeout, and within the user's share of its connections.
 func (c *Client) revokeInSlot(
-	ctx context.Context, metadata *oidc.Provider, ended *contract.ProviderSession, token string,
+	ctx context.Context, metadata *providerMetadata, ended *contract.ProviderSession, token string,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
 	defer cancel()
@@ -108,13 +107,13 @@ func (c *Client) revokeInSlot(
 }
 
 // revoke revokes a refresh token (RFC 7009).
-func (c *Client) revoke(ctx context.Context, metadata *oidc.Provider, token string) error {
+func (c *Client) revoke(ctx context.Context, metadata *providerMetadata, token string) error {
 	endpoint, err := endpointOf(metadata, "revocation_endpoint")
 	if err != nil {
 		return err
 	}
 	form := url.Values{"token": {token}, "token_type_hint": {"refresh_token"}}
-	inForm := authStyleOf(metadata) == oauth2.AuthStyleInParams
+	inForm := metadata.authStyle == oauth2.AuthStyleInParams
 	if inForm {
 		form.Set("client_id", c.id)
 		form.Set("client_secret", c.login.ClientSecret())
@@ -135,8 +134,8 @@ func (c *Client) revoke(ctx context.Context, metadata *oidc.Provider, token stri
 }
 
 // endpointOf returns an optional endpoint of the discovery document.
-func endpointOf(metadata *oidc.Provider, name string) (*url.URL, error) {
-	endpoint, err := url.Parse(documentOf(metadata).text(name))
+func endpointOf(metadata *providerMetadata, name string) (*url.URL, error) {
+	endpoint, err := url.Parse(metadata.document.text(name))
 	if err != nil || !isHTTPSOrLoopback(endpoint) {
 		return nil, fmt.Errorf("the discovery document has no %s with https://", name)
 	}

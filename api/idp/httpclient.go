@@ -16,6 +16,9 @@ import (
 const (
 	// maxResponseBytes limits each response of a provider.
 	maxResponseBytes = 1 << 20
+	// maxDocumentBytes limits a key set and a discovery document. Any client can have a token checked against every key.
+	// It holds 80 RSA keys with their certificates.
+	maxDocumentBytes = 128 << 10
 	// maxResponseHeaderBytes replaces Go's default of 10 MiB, because short fields take many times their size.
 	maxResponseHeaderBytes = 64 << 10
 	// maxConnections limits the connections to one host of a provider. No kind of request can take those of another.
@@ -105,14 +108,16 @@ type cachingTransport struct {
 	timeout   time.Duration // of one fetch
 	now       func() time.Time
 
-	mu    sync.Mutex
-	cache map[string]*cachedResponse // by URL; two entries unless the provider changes its URLs
+	mu      sync.Mutex
+	fetches uint64
+	cache   map[string]*cachedResponse // by URL; two entries unless the provider changes its URLs
 }
 
 // cachedResponse is one fetch of a URL, including its redirects.
 type cachedResponse struct {
-	began time.Time
-	done  chan struct{}
+	number uint64 // later fetches have higher ones
+	began  time.Time
+	done   chan struct{}
 
 	// Set under cachingTransport.mu, before done is closed.
 	response bufferedResponse
@@ -175,7 +180,8 @@ func (t *cachingTransport) joinOrStartFetch(r *http.Request) *cachedResponse {
 	if cached == nil && len(t.cache) >= maxCachedURLs {
 		clear(t.cache)
 	}
-	cached = &cachedResponse{began: t.now(), done: make(chan struct{})}
+	t.fetches++
+	cached = &cachedResponse{number: t.fetches, began: t.now(), done: make(chan struct{})}
 	t.cache[r.URL.String()] = cached
 	go t.fill(cached, r.Clone(t.ctx))
 	return cached
@@ -199,5 +205,8 @@ func (t *cachingTransport) fetchWithRedirects(r *http.Request) bufferedResponse 
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
+	if len(body) > maxDocumentBytes {
+		return bufferedResponse{err: fmt.Errorf("%s returned more than %d bytes", r.URL.Redacted(), maxDocumentBytes)}
+	}
 	return bufferedResponse{status: response.StatusCode, header: response.Header, body: body, err: err}
 }

@@ -17,13 +17,13 @@ type keySet struct {
 
 // verifier returns a verifier that uses only these keys. The library's own would wait for a fetch within Verify, and
 // then check the signatures of all waiting tokens at once.
-func (k *keySet) verifier(ctx context.Context, metadata *oidc.Provider, config *oidc.Config) *oidc.IDTokenVerifier {
+func (k *keySet) verifier(ctx context.Context, metadata *providerMetadata, config *oidc.Config) *oidc.IDTokenVerifier {
 	return metadata.VerifierContext(oidc.ClientContext(ctx, &http.Client{Transport: k.document}), config)
 }
 
 // knownOrFetchedKeys returns the newest keys that have verified a token since the last discovery. If there are none, it
 // returns the result of fetchKeys.
-func (p *provider) knownOrFetchedKeys(ctx context.Context, metadata *oidc.Provider) (*keySet, error) {
+func (p *provider) knownOrFetchedKeys(ctx context.Context, metadata *providerMetadata) (*keySet, error) {
 	p.mu.Lock()
 	known := p.keys
 	isCurrent := known != nil && !known.began.Before(p.discoveredAt)
@@ -44,7 +44,7 @@ func (p *provider) rememberKeys(keys *keySet) {
 }
 
 // fetchKeys returns keys whose fetch has begun at since or later. It releases the decoding slot of ctx.
-func (p *provider) fetchKeys(ctx context.Context, metadata *oidc.Provider, since time.Time) (*keySet, error) {
+func (p *provider) fetchKeys(ctx context.Context, metadata *providerMetadata, since time.Time) (*keySet, error) {
 	endpoint, err := endpointOf(metadata, "jwks_uri")
 	if err != nil {
 		return nil, err

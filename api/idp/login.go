@@ -304,7 +304,7 @@ func (c *Client) redeemCode(ctx context.Context, a openAttempt, code string) (au
 }
 
 func (c *Client) requestTokens(
-	ctx context.Context, metadata *oidc.Provider, a openAttempt, code string,
+	ctx context.Context, metadata *providerMetadata, a openAttempt, code string,
 ) (*oauth2.Token, error) {
 	ctx = oidc.ClientContext(ctx, c.provider.uncached)
 	response, err := c.oauthConfig(metadata, a.redirectURI).Exchange(ctx, code, oauth2.VerifierOption(a.verifier))

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/coreos/go-oidc/v3/oidc"
 )
 
 // Report is what Probe has found out about one configured client.
@@ -48,7 +46,7 @@ func (ps *Providers) Probe(ctx context.Context) (reports []Report) {
 }
 
 // probeKeys returns the provider's metadata if its keys can be read, too.
-func (p *provider) probeKeys(ctx context.Context) (*oidc.Provider, error) {
+func (p *provider) probeKeys(ctx context.Context) (*providerMetadata, error) {
 	metadata, err := p.cachedMetadata(ctx)
 	if err != nil {
 		return nil, err
@@ -60,7 +58,7 @@ func (p *provider) probeKeys(ctx context.Context) (*oidc.Provider, error) {
 }
 
 // probeSecret sends a made-up refresh token. Providers authenticate the client first, and should then refuse the token.
-func (c *Client) probeSecret(ctx context.Context, metadata *oidc.Provider, r *Report) {
+func (c *Client) probeSecret(ctx context.Context, metadata *providerMetadata, r *Report) {
 	ctx, cancel := context.WithTimeout(ctx, c.provider.config.Timeout)
 	defer cancel()
 	_, err := c.requestRefresh(ctx, metadata, rand.Text())
@@ -73,9 +71,9 @@ func (c *Client) probeSecret(ctx context.Context, metadata *oidc.Provider, r *Re
 	}
 }
 
-func (c *Client) probe(ctx context.Context, metadata *oidc.Provider, r *Report) {
+func (c *Client) probe(ctx context.Context, metadata *providerMetadata, r *Report) {
 	c.probeSecret(ctx, metadata, r)
-	document := documentOf(metadata)
+	document := metadata.document
 	c.probeFlow(document, r)
 	c.probeClaims(document, r)
 	c.probeLogout(metadata, r)
@@ -132,7 +130,7 @@ func (c *Client) probeClaims(document claimSet, r *Report) {
 	}
 }
 
-func (c *Client) probeLogout(metadata *oidc.Provider, r *Report) {
+func (c *Client) probeLogout(metadata *providerMetadata, r *Report) {
 	_, err := endpointOf(metadata, "end_session_endpoint")
 	switch {
 	case err != nil && c.login.EndSession:
@@ -162,6 +160,6 @@ func (c *Client) suggestPreset(document claimSet) string {
 	return ""
 }
 
-func supportsBackChannelLogout(metadata *oidc.Provider) bool {
-	return decodeClaim[bool](documentOf(metadata)["backchannel_logout_supported"])
+func supportsBackChannelLogout(metadata *providerMetadata) bool {
+	return decodeClaim[bool](metadata.document["backchannel_logout_supported"])
 }

@@ -10,16 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
-
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
-
-// discoveryTTL is how long a provider's discovery document and keys are cached. The keys are also fetched again
-// whenever they reject a token.
-const discoveryTTL = time.Hour
 
 // Providers holds the identity providers of one node. Its methods are safe for concurrent use.
 type Providers struct {
@@ -40,7 +34,6 @@ type provider struct {
 	clients     []Issuer
 	config      *Config
 	documents   *cachingTransport
-	cached      *http.Client // uses documents
 	transport   boundedTransport
 	uncached    *http.Client // for requests that carry credentials. Their contexts need a deadline
 	redemptions *redemptionQueue
@@ -50,7 +43,8 @@ type provider struct {
 	warnings    loglimit.Limiter
 
 	mu           sync.Mutex
-	metadata     *oidc.Provider
+	decoder      discoveryDecoder // of the newest fetch
+	metadata     *providerMetadata
 	discoveredAt time.Time
 	keys         *keySet // see rememberKeys; nil = none yet
 }
@@ -92,9 +86,8 @@ func newProvider(ctx context.Context, issuer string, c *Config) *provider {
 	documents := &cachingTransport{
 		ctx: ctx, transport: transport, timeout: c.Timeout, now: c.Now, cache: map[string]*cachedResponse{},
 	}
-	cached := &http.Client{Transport: documents}
 	return &provider{
-		issuer: issuer, config: c, documents: documents, cached: cached, transport: transport,
+		issuer: issuer, config: c, documents: documents, transport: transport,
 		redemptions: newRedemptionQueue(), throttle: newRedemptionThrottle(),
 		decodings:   fairqueue.NewProcessorSemaphore("large responses of the identity provider"),
 		revocations: fairqueue.NewSemaphore(maxRevocations, "revocations of tokens"),
@@ -116,37 +109,6 @@ func (ps *Providers) byIssuer(issuer string) *provider {
 		return ps.all[at]
 	}
 	return nil
-}
-
-// cachedMetadata returns the result of discovery, repeating it when the cache has expired. If that fails, it keeps the
-// stale result.
-func (p *provider) cachedMetadata(ctx context.Context) (*oidc.Provider, error) {
-	p.mu.Lock()
-	known, isFresh := p.metadata, p.hasFreshMetadataLocked()
-	p.mu.Unlock()
-	if isFresh {
-		return known, nil
-	}
-	discovered, err := p.discover(ctx)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err == nil && !p.hasFreshMetadataLocked() {
-		p.metadata = discovered
-		p.discoveredAt = p.config.Now()
-	}
-	if p.metadata == nil {
-		return nil, fmt.Errorf("read the discovery document: %w", err)
-	}
-	return p.metadata, nil
-}
-
-func (p *provider) hasFreshMetadataLocked() bool {
-	return p.metadata != nil && p.config.Now().Sub(p.discoveredAt) < discoveryTTL
-}
-
-// discover reads the discovery document. The result does not keep ctx.
-func (p *provider) discover(ctx context.Context) (*oidc.Provider, error) {
-	return oidc.NewProvider(oidc.ClientContext(ctx, p.cached), p.issuer)
 }
 
 // warn logs a failure, but limits the rate of each message, because any client can cause some. err may be nil, and

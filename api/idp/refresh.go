@@ -18,7 +18,7 @@ var errTokenLost = errors.New("the refresh token was lost with an earlier respon
 
 // refresh uses the refresh token, and returns the user's current profile. It updates t, even if it fails. The error is
 // errRefused only if the provider refuses the user.
-func (c *Client) refresh(ctx context.Context, metadata *oidc.Provider, t *sessionTokens) (profile, error) {
+func (c *Client) refresh(ctx context.Context, metadata *providerMetadata, t *sessionTokens) (profile, error) {
 	// The wait has no deadline, because the response may hold the only valid refresh token.
 	slot := c.provider.newResponseSlot(ctx, "user "+t.Subject)
 	defer slot.release()
@@ -46,7 +46,7 @@ func (c *Client) refresh(ctx context.Context, metadata *oidc.Provider, t *sessio
 
 // useRefreshToken sends the refresh token, and records in t what has become of it.
 func (c *Client) useRefreshToken(
-	ctx context.Context, metadata *oidc.Provider, t *sessionTokens,
+	ctx context.Context, metadata *providerMetadata, t *sessionTokens,
 ) (*oauth2.Token, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.provider.config.RefreshTimeout)
 	defer cancel()
@@ -77,7 +77,7 @@ func (c *Client) useRefreshToken(
 
 // requestRefresh sends one request with the grant type refresh_token. The response has the old token if the provider
 // issues no new one.
-func (c *Client) requestRefresh(ctx context.Context, metadata *oidc.Provider, token string) (*oauth2.Token, error) {
+func (c *Client) requestRefresh(ctx context.Context, metadata *providerMetadata, token string) (*oauth2.Token, error) {
 	ctx = oidc.ClientContext(ctx, c.provider.uncached)
 	response, err := c.oauthConfig(metadata, "").TokenSource(ctx, &oauth2.Token{RefreshToken: token}).Token()
 	if err != nil {
@@ -89,7 +89,7 @@ func (c *Client) requestRefresh(ctx context.Context, metadata *oidc.Provider, to
 // kindOfBareRejection finds out whether a rejection without an error code was about the token or the client. Glewlwyd
 // sends the same empty response for both. A provider that names the fault of a made-up authorization code has accepted
 // the client. The result is a tokenError.kind.
-func (c *Client) kindOfBareRejection(ctx context.Context, metadata *oidc.Provider, redirectURI string) error {
+func (c *Client) kindOfBareRejection(ctx context.Context, metadata *providerMetadata, redirectURI string) error {
 	ctx = oidc.ClientContext(ctx, c.provider.uncached)
 	_, err := c.oauthConfig(metadata, redirectURI).Exchange(ctx, rand.Text())
 	response, responded := errors.AsType[*oauth2.RetrieveError](err)

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
-
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -43,7 +41,7 @@ func (ps *Providers) Run(ctx context.Context, service Service) {
 	discoveries.Wait()
 	for _, c := range ps.clients {
 		if metadata, err := c.provider.cachedMetadata(ctx); err == nil {
-			if suggestion := c.suggestPreset(documentOf(metadata)); suggestion != "" {
+			if suggestion := c.suggestPreset(metadata.document); suggestion != "" {
 				c.provider.warn(suggestion, nil)
 			}
 		}
@@ -133,7 +131,7 @@ func record(ctx context.Context, service Service, r contract.Revalidation) error
 }
 
 // prepareRefresh returns the provider's metadata, or why no refresh can be sent now.
-func (c *Client) prepareRefresh(ctx context.Context, user string, tokens sessionTokens) (*oidc.Provider, error) {
+func (c *Client) prepareRefresh(ctx context.Context, user string, tokens sessionTokens) (*providerMetadata, error) {
 	const trialsPerOutage = 16 // at least; a session needs one in the first half of Config.MaxOutage
 	config := c.provider.config
 	if tokens.RefreshToken == "" {

@@ -23,7 +23,7 @@ type verifiedToken struct {
 // Any client can keep the provider's keys in the cache, so they may predate the token's key. A token is therefore
 // rejected only by keys that were fetched after its arrival.
 func (p *provider) verifyToken(
-	ctx context.Context, metadata *oidc.Provider, config *oidc.Config, raw string,
+	ctx context.Context, metadata *providerMetadata, config *oidc.Config, raw string,
 ) (verifiedToken, error) {
 	arrival := p.config.Now()
 	keys, err := p.knownOrFetchedKeys(ctx, metadata)
