@@ -68,7 +68,9 @@ var errInvalidIDToken = errors.New("the ID token is not valid: check its signatu
 	"compare the clocks")
 
 // idTokenClaims verifies the ID token in a token response, and returns its claims; nil if there is no ID token.
-func (c *Client) idTokenClaims(ctx context.Context, metadata *providerMetadata, tokens *oauth2.Token) (claimSet, error) {
+func (c *Client) idTokenClaims(
+	ctx context.Context, metadata *providerMetadata, tokens *oauth2.Token,
+) (claimSet, error) {
 	raw := rawIDToken(tokens)
 	if raw == "" {
 		return nil, nil

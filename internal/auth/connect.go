@@ -82,8 +82,8 @@ func errSetUpFailed(step string, cause error) error { return errors.New(step + "
 // oidStartTLS names the extended operation of RFC 4511, 4.14.
 const oidStartTLS = "1.3.6.1.4.1.1466.20037"
 
-// requestTLS is the first half of ldap.Conn.StartTLS, which would hide the decrypted messages from limitedConn. It reads
-// nothing beyond the response.
+// requestTLS is the first half of ldap.Conn.StartTLS, which would hide the decrypted messages from limitedConn.
+// It reads nothing beyond the response.
 func requestTLS(raw net.Conn) error {
 	operation := ber.Encode(ber.ClassApplication, ber.TypeConstructed, ldap.ApplicationExtendedRequest, nil, "")
 	operation.AppendChild(ber.NewString(ber.ClassContext, ber.TypePrimitive, 0, oidStartTLS, ""))
