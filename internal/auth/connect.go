@@ -14,12 +14,26 @@ import (
 // connectToServer connects to a server and sets up TLS before any other operation. It succeeds only once the server has
 // responded, so that a hung one gets no password: a timeout would then count as a failed attempt.
 func (p *connPool) connectToServer(ctx context.Context, s ldapServer) (*directoryConn, error) {
+	if s.tls || s.startTLS {
+		return p.connect(ctx, s, func(raw net.Conn) (*directoryConn, error) { return p.setUpTLS(ctx, s, raw) })
+	}
+	c, err := p.connect(ctx, s, setUpAndProbe)
+	if errors.Is(err, errProbeRefused) { // the server may have closed the connection for that, as GLAuth 2.4 does
+		return p.connect(ctx, s, func(raw net.Conn) (*directoryConn, error) { return newDirectoryConn(raw, raw), nil })
+	}
+	return c, err
+}
+
+// connect dials a server, and calls setUp within ctx.
+func (p *connPool) connect(
+	ctx context.Context, s ldapServer, setUp func(raw net.Conn) (*directoryConn, error),
+) (*directoryConn, error) {
 	raw, err := p.dial(ctx, "tcp", s.address())
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	c, err := p.setUpConn(ctx, s, raw)
+	c, err := setUp(raw)
 	if stopped := stop(); err == nil && !stopped {
 		c.close()
 		err = context.Cause(ctx)
@@ -34,15 +48,7 @@ func (p *connPool) connectToServer(ctx context.Context, s ldapServer) (*director
 	return c, nil
 }
 
-func (p *connPool) setUpConn(ctx context.Context, s ldapServer, raw net.Conn) (*directoryConn, error) {
-	if !s.tls && !s.startTLS {
-		c := newDirectoryConn(raw, raw, false)
-		if err := c.awaitResponse(); err != nil {
-			c.close()
-			return nil, err
-		}
-		return c, nil
-	}
+func (p *connPool) setUpTLS(ctx context.Context, s ldapServer, raw net.Conn) (*directoryConn, error) {
 	if s.startTLS {
 		if err := requestTLS(raw); err != nil {
 			return nil, fmt.Errorf("StartTLS: %w", err)
@@ -54,30 +60,32 @@ func (p *connPool) setUpConn(ctx context.Context, s ldapServer, raw net.Conn) (*
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	return newDirectoryConn(raw, secured, true), nil
+	return newDirectoryConn(raw, secured), nil
 }
 
 // newDirectoryConn starts an LDAP client on messages, which is raw or a TLS connection over it.
-func newDirectoryConn(raw, messages net.Conn, isTLS bool) *directoryConn {
+func newDirectoryConn(raw, messages net.Conn) *directoryConn {
 	c := &directoryConn{raw: raw, limited: &limitedConn{Conn: messages}}
+	_, isTLS := messages.(*tls.Conn)
 	c.ldap = ldap.NewConn(c.limited, isTLS)
 	c.ldap.Start()
 	return c
 }
 
-// awaitResponse reads the root DSE (RFC 4512, 5.1). A server that denies that has responded, too.
-func (c *directoryConn) awaitResponse() error {
+var errProbeRefused = errors.New("the server does not return its root DSE")
+
+// setUpAndProbe reads the root DSE (RFC 4512, 5.1) on a connection without TLS.
+func setUpAndProbe(raw net.Conn) (*directoryConn, error) {
+	c := newDirectoryConn(raw, raw)
 	_, err := c.ldap.Search(&ldap.SearchRequest{
 		Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"1.1"},
 	})
-	if err != nil && c.ldap.IsClosing() {
-		return errSetUpFailed("read the root DSE", err)
+	if err != nil {
+		c.close()
+		return nil, errProbeRefused
 	}
-	return nil
+	return c, nil
 }
-
-// errSetUpFailed does not wrap cause, which can be errLookupTooLarge and would then blame the user.
-func errSetUpFailed(step string, cause error) error { return errors.New(step + ": " + cause.Error()) }
 
 // oidStartTLS names the extended operation of RFC 4511, 4.14.
 const oidStartTLS = "1.3.6.1.4.1.1466.20037"
@@ -95,7 +103,7 @@ func requestTLS(raw net.Conn) error {
 	}
 	response, err := ber.ReadPacket(&limitedConn{Conn: raw})
 	if err != nil {
-		return errSetUpFailed("read the response", err)
+		return errors.New("read the response: " + err.Error()) // errLookupTooLarge must not blame the user
 	}
 	return ldap.GetLDAPError(response)
 }

@@ -1,13 +1,15 @@
 package auth
 
-// The bits of a BER element's first two octets (ITU-T X.690, 8.1.2 and 8.1.3).
+// The bits of a BER element's identifier and length (ITU-T X.690, 8.1.2 and 8.1.3).
 const (
 	berConstructed = 0x20 // in the identifier: the content consists of further elements
+	berHighTag     = 0x1f // in the identifier, if all are set: further octets have the tag
+	berMoreTag     = 0x80 // in those octets: another follows
 	berLongLength  = 0x80 // in the first length octet: the other bits count the octets that follow
 )
 
-// elementScanner finds the elements in a stream of LDAP messages, whose identifiers all have one octet. It keeps no
-// content. The zero value is at the start of a message.
+// elementScanner finds the elements in a stream of LDAP messages. It keeps no content. The zero value is at the start
+// of a message.
 type elementScanner struct {
 	next          scanState
 	isConstructed bool
@@ -19,6 +21,7 @@ type scanState int
 
 const (
 	atIdentifier scanState = iota
+	inHighTag              // LDAP has no such tags, but the decoder accepts them
 	atLength
 	inLongLength
 	inContent
@@ -31,7 +34,11 @@ func (s *elementScanner) scan(p []byte) (elements int64) {
 		switch s.next {
 		case atIdentifier:
 			elements++
-			*s = elementScanner{next: atLength, isConstructed: p[0]&berConstructed != 0}
+			s.readFirstIdentifierOctet(p[0])
+		case inHighTag:
+			if p[0]&berMoreTag == 0 {
+				s.next = atLength
+			}
 		case atLength:
 			s.readFirstLengthOctet(p[0])
 		case inLongLength:
@@ -46,6 +53,13 @@ func (s *elementScanner) scan(p []byte) (elements int64) {
 		p = p[used:]
 	}
 	return elements
+}
+
+func (s *elementScanner) readFirstIdentifierOctet(octet byte) {
+	*s = elementScanner{next: atLength, isConstructed: octet&berConstructed != 0}
+	if octet&berHighTag == berHighTag {
+		s.next = inHighTag
+	}
 }
 
 func (s *elementScanner) readFirstLengthOctet(octet byte) {

@@ -15,7 +15,8 @@ import (
 func randomElement(random *rand.Rand, depth int) (_ *ber.Packet, elements int64) {
 	if depth == 0 || random.IntN(3) == 0 {
 		text := strings.Repeat("\x30\x00", random.IntN(2)*random.IntN(200))
-		return ber.NewString(ber.ClassUniversal, ber.TypePrimitive, ber.TagOctetString, text, ""), 1
+		tag := ber.Tag(random.IntN(1 << random.IntN(16)))
+		return ber.NewString(ber.ClassContext, ber.TypePrimitive, tag, text, ""), 1
 	}
 	sequence := ber.NewSequence("")
 	for range random.IntN(6) {

@@ -50,12 +50,12 @@ func serveFake(c net.Conn, respond func(byte, string) [][]byte) {
 		if err != nil || len(message) < 4 {
 			return
 		}
-		id := message[:2+int(message[1])] // the message's number, an INTEGER
-		responses := [][]byte{ldapResult(searchDone, ldap.LDAPResultInsufficientAccessRights)}
-		if !readsRootDSE(message[len(id):]) {
-			responses = respond(message[len(id)], string(message))
+		id := message[:2+int(message[1])]    // the message's number, an INTEGER
+		if readsRootDSE(message[len(id):]) { // GLAuth 2.4 denies that by default, and disconnects
+			_, _ = c.Write(tlv(0x30, id, ldapResult(searchDone, ldap.LDAPResultInsufficientAccessRights)))
+			return
 		}
-		for _, response := range responses {
+		for _, response := range respond(message[len(id)], string(message)) {
 			if _, err := c.Write(tlv(0x30, id, response)); err != nil {
 				return
 			}
