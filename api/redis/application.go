@@ -23,9 +23,9 @@ type sharedApplicationState struct {
 	// largeRejections is separate, or it would lengthen the pauses of all other connections.
 	largeRejections fairqueue.RejectionPacer
 
-	logins, commands, blocked      atomic.Int64
-	commandBytes, batchNanoseconds atomic.Int64
-	logged                         sync.Map // of unsupportedError, a fixed set
+	logins, commands, blocked    atomic.Int64
+	inputBytes, batchNanoseconds atomic.Int64
+	logged                       sync.Map // of unsupportedError, a fixed set
 
 	stats    commandStats
 	slowLog  slowLog

@@ -11,8 +11,8 @@ import (
 type applicationCollector struct {
 	server *Server
 
-	connections, bufferBytes             *prometheus.Desc
-	commands, commandBytes, batchSeconds *prometheus.Desc
+	connections, bufferBytes           *prometheus.Desc
+	commands, inputBytes, batchSeconds *prometheus.Desc
 }
 
 func newApplicationCollector(s *Server) applicationCollector {
@@ -20,11 +20,11 @@ func newApplicationCollector(s *Server) applicationCollector {
 		return prometheus.NewDesc("hydrastore_redis_application_"+name, help, []string{"application"}, nil)
 	}
 	return applicationCollector{
-		server:       s,
-		connections:  describe("connections", "Authenticated connections of an application."),
-		bufferBytes:  describe("buffer_bytes", "The part of hydrastore_redis_buffer_bytes that an application holds."),
-		commands:     describe("commands_total", "Commands of an application."),
-		commandBytes: describe("command_bytes_total", "Bytes of the names and arguments of an application's commands."),
+		server:      s,
+		connections: describe("connections", "Authenticated connections of an application."),
+		bufferBytes: describe("buffer_bytes", "The part of hydrastore_redis_buffer_bytes that an application holds."),
+		commands:    describe("commands_total", "Commands of an application."),
+		inputBytes:  describe("input_bytes_total", "Bytes received from an application after its authentication."),
 		batchSeconds: describe("batch_seconds_total",
 			"Time for which an application's commands ran or waited in queues; a pipeline counts once."),
 	}
@@ -35,7 +35,7 @@ func (c applicationCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- c.connections
 	out <- c.bufferBytes
 	out <- c.commands
-	out <- c.commandBytes
+	out <- c.inputBytes
 	out <- c.batchSeconds
 }
 
@@ -49,7 +49,7 @@ func (c applicationCollector) Collect(out chan<- prometheus.Metric) {
 		report(c.connections, prometheus.GaugeValue, float64(connections[app.name]))
 		report(c.bufferBytes, prometheus.GaugeValue, float64(c.server.budget.heldBy(app)))
 		report(c.commands, prometheus.CounterValue, float64(app.commands.Load()))
-		report(c.commandBytes, prometheus.CounterValue, float64(app.commandBytes.Load()))
+		report(c.inputBytes, prometheus.CounterValue, float64(app.inputBytes.Load()))
 		report(c.batchSeconds, prometheus.CounterValue, time.Duration(app.batchNanoseconds.Load()).Seconds())
 	}
 }

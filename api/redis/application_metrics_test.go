@@ -32,15 +32,16 @@ func TestMetrics_CountLoadOfEachApplicationBeyondItsConnections(t *testing.T) {
 	h := start(t)
 	h.otherApplication().open()
 	w := h.open()
-	commands, bytes := h.counter(prefix+"commands_total", "shop"), h.counter(prefix+"command_bytes_total", "shop")
+	commands, bytes := h.counter(prefix+"commands_total", "shop"), h.counter(prefix+"input_bytes_total", "shop")
 	w.play("+OK", "SET k "+strings.Repeat("x", 1000), "SET k v")
 	w.Close()
 	testutil.Eventually(t, "the end of the connection", func() bool { return h.held() == 0 })
 	if got := h.counter(prefix+"commands_total", "shop") - commands; got != 2 {
 		t.Errorf("got %v commands, want 2", got)
 	}
-	if got := h.counter(prefix+"command_bytes_total", "shop") - bytes; got != 1009 {
-		t.Errorf("got %v bytes, want 1009", got)
+	sent := encode("SET", "k", strings.Repeat("x", 1000)) + encode("SET", "k", "v")
+	if got := h.counter(prefix+"input_bytes_total", "shop") - bytes; got != float64(len(sent)) {
+		t.Errorf("got %v bytes, want %d", got, len(sent))
 	}
 	shop, blog := h.counter(prefix+"batch_seconds_total", "shop"), h.counter(prefix+"batch_seconds_total", "blog")
 	if shop <= 0 || blog != 0 {

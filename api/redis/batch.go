@@ -289,7 +289,6 @@ func (c *conn) countCommand(r request, failed bool) {
 	}
 	c.server.metrics.commands.WithLabelValues(r.command.name, result).Inc()
 	c.app.commands.Add(1)
-	c.app.commandBytes.Add(r.size())
 	c.app.stats.count(r, failed)
 	c.logIfSlow(r)
 }

@@ -60,14 +60,6 @@ type request struct {
 	took          time.Duration // to produce its reply, together with the commands that ran in the same step
 }
 
-// size returns the bytes of the command's name and arguments.
-func (r *request) size() (bytes int64) {
-	for _, word := range r.words {
-		bytes += int64(len(word))
-	}
-	return bytes
-}
-
 // commandTable has the commands by name.
 type commandTable map[string]*commandSpec
 

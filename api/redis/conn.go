@@ -197,6 +197,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.flushAndRead(p)
 	c.keyless.bytes += n
 	c.pipeline.current.bytes += n
+	if c.app != nil {
+		c.app.inputBytes.Add(int64(n))
+	}
 	c.noteRead(n)
 	return n, err
 }

@@ -125,7 +125,7 @@ groups:
       - alert: HydrastoreApplicationErrors
         expr: |
           max by (job, application, kind)
-            (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded|buffers_full"})
+            (hydrastore_application_incidents_total{kind!~"evicted|stale_write|overloaded"})
             > (
               max by (job, application, kind) (max_over_time(hydrastore_application_incidents_total[5m] offset 15m))
               # a series that is younger than that
