@@ -34,23 +34,28 @@ func userSession(n int, text string) *fsmpb.Operation {
 	return setText(n, text, fmt.Sprint("shop/", n))
 }
 
+func anonymousSession(n int, text string) *fsmpb.Operation { return setText(n, text, "") }
+
+func cacheEntry(n int, text string) *fsmpb.Operation {
+	return operation("setex", fmt.Sprint(n), "60", text)
+}
+
 func TestQuota_LeavesOthersWhatTheyCannotEvict(t *testing.T) {
 	t.Parallel()
-	anonymous := func(n int, text string) *fsmpb.Operation { return setText(n, text, "") }
-	cache := func(n int, text string) *fsmpb.Operation { return operation("setex", fmt.Sprint(n), "60", text) }
 	for name, c := range map[string]struct {
 		write      func(int, string) *fsmpb.Operation
 		bytes      int64
 		eviction   session.Eviction
 		isRejected bool
 	}{
-		"sessions that fit":      {userSession, 5 << 20, session.EvictAnonymous, false},
-		"sessions of users":      {userSession, 7 << 20, session.EvictAnonymous, true},
-		"anonymous sessions":     {anonymous, 7 << 20, session.EvictAnonymous, false},
-		"noeviction":             {anonymous, 7 << 20, session.EvictNothing, true},
-		"plain keys that fit":    {cache, 4 << 20, session.EvictAnonymous, false},
-		"plain keys beyond part": {cache, 5 << 20, session.EvictAnonymous, true},
-		"volatile-ttl":           {cache, 7 << 20, session.EvictVolatileTTL, false},
+		"sessions that fit":   {userSession, 5 << 20, session.EvictAnonymous, false},
+		"sessions of users":   {userSession, 7 << 20, session.EvictAnonymous, true},
+		"anonymous sessions":  {anonymousSession, 7 << 20, session.EvictAnonymous, false},
+		"noeviction":          {anonymousSession, 7 << 20, session.EvictNothing, true},
+		"no room for logins":  {userSession, 6<<20 - 100<<10, session.EvictAnonymous, true},
+		"plain keys that fit": {cacheEntry, 5 << 20, session.EvictAnonymous, false},
+		"plain keys":          {cacheEntry, 7 << 20, session.EvictAnonymous, true},
+		"volatile-ttl":        {cacheEntry, 7 << 20, session.EvictVolatileTTL, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -67,14 +72,53 @@ func TestQuota_LeavesOthersWhatTheyCannotEvict(t *testing.T) {
 	}
 }
 
-func TestQuota_CanBeRaisedOnceTheOtherIsLowered(t *testing.T) {
+func TestQuota_CanBeRaisedWhileOthersDoNotShrinkTooFar(t *testing.T) {
 	t.Parallel()
-	a, blog := newFilledShop(t, 3<<20, userSession), application("blog", 1)
-	a.must(putApplication(blog))
-	raise := withQuota("blog", 1<<30, session.EvictAnonymous)
-	a.wantField(raise, session.CodeOutOfMemory, "max_memory_bytes")
+	a := newFilledShop(t, 3<<20, userSession)
+	a.must(putApplication(application("blog", 1)))
+	a.wantField(withQuota("blog", 1<<30, session.EvictAnonymous), session.CodeOutOfMemory, "max_memory_bytes")
 	a.must(withQuota("blog", 8<<20, session.EvictAnonymous))
 	a.must(withQuota("shop", 1<<20, session.EvictAnonymous))
 	a.must(withQuota("blog", 11<<20, session.EvictAnonymous)) // the shop exceeds its quota, which does not shrink
-	a.wantField(raise, session.CodeOutOfMemory, "max_memory_bytes")
+}
+
+func TestQuota_FullCacheLeavesRoomForSmallApplication(t *testing.T) {
+	t.Parallel()
+	a, blog := newFilledShop(t, 9<<20-20_000, cacheEntry), application("blog", 1)
+	blog.Settings.MaxMemoryBytes = 1 << 20
+	a.must(putApplication(blog))
+}
+
+func TestEvictExcess_EvictsDownToShareAsSettingsAllow(t *testing.T) {
+	t.Parallel()
+	const share, filled = 2 << 20, 7 << 20
+	for name, c := range map[string]struct {
+		write       func(int, string) *fsmpb.Operation
+		eviction    session.Eviction
+		least, most int64
+	}{
+		"anonymous sessions": {anonymousSession, session.EvictAnonymous, share - 20_000, share},
+		"volatile-ttl":       {cacheEntry, session.EvictVolatileTTL, share - 20_000, share},
+		"noeviction":         {anonymousSession, session.EvictNothing, filled, 2 * filled},
+		"plain keys":         {cacheEntry, session.EvictAnonymous, filled, 2 * filled},
+		"sessions of users":  {userSession, session.EvictVolatileTTL, filled, 2 * filled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := newFilledShop(t, filled, c.write)
+			users := a.m.Applications()[0].Usage.UserSessions
+			a.must(withQuota("shop", share, c.eviction))
+			for steps := 0; len(a.m.ApplicationsWithEvictableExcess()) > 0; steps++ {
+				if steps > 6 {
+					t.Fatal("the excess does not end")
+				}
+				a.done(operation(fsm.OpEvictExcess))
+			}
+			a.done(operation(fsm.OpEvictExcess)) // another node may repeat it
+			got := a.m.Applications()[0].Usage
+			if got.MemoryBytes < c.least || got.MemoryBytes > c.most || got.UserSessions != users {
+				t.Errorf("got %+v, want %d to %d bytes and %d sessions of users", got, c.least, c.most, users)
+			}
+		})
+	}
 }

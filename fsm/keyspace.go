@@ -10,6 +10,7 @@ import (
 const (
 	OpWatch            = appdb.OpWatch
 	OpDeleteSessions   = appdb.OpDeleteSessions
+	OpEvictExcess      = appdb.OpEvictExcess
 	OpCacheScript      = appdb.OpCacheScript
 	OpLoadScript       = appdb.OpLoadScript
 	ScriptDatabase     = appdb.ScriptDatabase

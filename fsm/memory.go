@@ -134,8 +134,8 @@ func (s *state) checkQuota(a *session.Application) *session.Error {
 		return reject("users and their sessions hold the memory that this quota needs; set a lower quota (--max-memory)")
 	}
 	if short, found := s.applications.ShortfallAfter(a); found {
-		return reject("this quota would leave %s to the application %s, which needs %s for keys that it cannot evict; "+
-			"set a lower quota (--max-memory), lower that of %[2]s first",
+		return reject("this quota would leave %s to the application %s, which needs %s for its keys and new sessions; "+
+			"set a lower quota (--max-memory), remove keys of %[2]s",
 			humanize.IBytes(uint64(short.ShareBytes)), short.Application, humanize.IBytes(uint64(short.NeededBytes)))
 	}
 	return nil

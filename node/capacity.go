@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node/storelog"
@@ -20,6 +21,27 @@ func (n *Node) reportCapacityLoop(ctx context.Context) {
 	n.Services.ReportMemoryLimitLoop(ctx, func() fsm.NodeMemory {
 		return fsm.NodeMemory{Node: n.NodeID(), Bytes: n.config.MemoryBytes, StoreBytes: storeBytes()}
 	})
+}
+
+// The pauses of evictExcessLoop. It frees up to 50 MiB a second at each node.
+const (
+	excessPollInterval = time.Second
+	excessStepInterval = 20 * time.Millisecond
+)
+
+// evictExcessLoop shrinks the applications that exceed their share of the budget, until ctx is done.
+func (n *Node) evictExcessLoop(ctx context.Context) {
+	for pause := excessPollInterval; ; {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+		pause = excessPollInterval
+		if more, err := n.Services.EvictExcess(ctx); more && err == nil { // the next poll retries after an error
+			pause = excessStepInterval
+		}
+	}
 }
 
 // externalStoreBytes returns the memory limit of the external store, or 0 if it has none.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -113,13 +114,16 @@ func (d *Declarer) apply(ctx context.Context, a DeclaredAccount) error {
 	if session.CodeOf(err) == session.CodeExists { // another node may just have created it
 		err = d.ensureAccount(ctx, a)
 	}
-	if err != nil {
+	// The others' data decides whether a quota fits. That must not keep an application from getting its new key.
+	_, isApplication := d.fsm.Application(a.Name)
+	keepsOldSettings := isApplication && session.CodeOf(err) == session.CodeOutOfMemory
+	if err != nil && !keepsOldSettings {
 		return err
 	}
 	if err := d.declareKeys(ctx, a); err != nil {
 		return err
 	}
-	return d.logKeyMismatches(ctx, a)
+	return cmp.Or(d.logKeyMismatches(ctx, a), err)
 }
 
 func (d *Declarer) ensureAccount(ctx context.Context, a DeclaredAccount) error {

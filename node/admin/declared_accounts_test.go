@@ -96,7 +96,7 @@ func TestDeclaredAccounts_QuotaMayDependOnLaterAccount(t *testing.T) {
 		return err == nil
 	}
 	declare(t, s, shop)
-	nodetest.FillCache(t, s, shopKey, 5<<20)
+	nodetest.FillCache(t, s, shopKey, 6<<20)
 	declare(t, s, blog, shop)
 	if blogExists() {
 		t.Fatal("the blog has taken memory that the shop needs")
@@ -105,6 +105,27 @@ func TestDeclaredAccounts_QuotaMayDependOnLaterAccount(t *testing.T) {
 	declare(t, s, blog, shop)
 	if !blogExists() {
 		t.Error("the blog is rejected beside the fixed quota of the shop")
+	}
+}
+
+func TestDeclaredAccounts_RejectedQuotaStopsNoKeyRotation(t *testing.T) {
+	t.Parallel()
+	s, old, next, blogKey := nodetest.New(t, nodetest.Options{}), randomKey(t), randomKey(t), randomKey(t)
+	s.ReportMemory(t, 256<<20)
+	blog := declaredShop(blogKey)
+	blog.Name, blog.Application.Name = "blog", "blog"
+	declare(t, s, declaredShop(old), blog)
+	nodetest.FillCache(t, s, blogKey, 3<<20)
+	shop := declaredShop(next)
+	shop.Application.MaxMemoryBytes = 10 << 20
+	shop.RevokedKeys = []session.ID{fsm.DeclaredKeyID(old.Hash())}
+	declare(t, s, shop, blog)
+	got, _, err := s.GetApplication(t.Context(), contract.Call{Operator: true}, "shop")
+	if err != nil || got.MaxMemoryBytes != 0 {
+		t.Errorf("got the quota %d, %v; want the old one", got.MaxMemoryBytes, err)
+	}
+	if opensShop(t, s, old) || !opensShop(t, s, next) {
+		t.Error("want only the new key to open the shop")
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 const (
 	OpWatch          = "#watch"           // key → [token, exists]
 	OpDeleteSessions = "#delete-sessions" // deletes a batch of sessions; replies whether any are left in the database
+	OpEvictExcess    = "#evict-excess"    // evicts a batch of keys if the application exceeds its share; replies OK
 	opReclassify     = "#reclassify"      // see KeyInfo.ConvertToSessionOperation
 	opTime           = "#time"            // see TimeOperation
 	OpCacheScript    = "#cache-script"    // see CacheScriptOperation
@@ -22,7 +23,7 @@ const errMalformedOperation keyspace.Error = "ERR malformed operation"
 
 // InternalOperations returns the names of the operations that are not Redis commands.
 func InternalOperations() []string {
-	return []string{"", OpWatch, OpDeleteSessions, opReclassify, opTime, OpCacheScript, OpLoadScript}
+	return []string{"", OpWatch, OpDeleteSessions, OpEvictExcess, opReclassify, opTime, OpCacheScript, OpLoadScript}
 }
 
 // IsKnownOperation reports whether this release can apply an operation.
@@ -98,6 +99,9 @@ func (d database) runInternal(args []string) (keyspace.Reply, error) {
 		return keyspace.OK(), nil
 	case name == OpLoadScript && len(args) == 2:
 		d.loadScript(args[0], args[1])
+		return keyspace.OK(), nil
+	case name == OpEvictExcess:
+		d.evictsExcess = true
 		return keyspace.OK(), nil
 	case name == OpDeleteSessions:
 		return boolReply(d.deleteSessions()), nil

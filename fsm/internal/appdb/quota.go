@@ -19,9 +19,6 @@ const ErrPlainKeysOutOfMemory keyspace.Error = "OOM command not allowed when key
 // plainKeyQuota returns the part of a quota that plain keys may hold. The rest keeps a full cache from stopping logins.
 func plainKeyQuota(quota int64) int64 { return quota - quota/4 }
 
-// quotaForPlainKeys is the inverse of plainKeyQuota.
-func quotaForPlainKeys(bytes int64) int64 { return bytes + bytes/3 }
-
 // smallGrowthBytes is enough for a lock, a counter or an entry of an index.
 const smallGrowthBytes = 1 << 10
 

@@ -5,7 +5,7 @@ import "github.com/hydrastore/hydrastore/session"
 // Shortfall describes an application whose writes would fail if its share shrank.
 type Shortfall struct {
 	Application string
-	NeededBytes int64 // the smallest quota for the keys that it cannot evict
+	NeededBytes int64 // see Application.neededQuota
 	ShareBytes  int64 // the share that it would have
 }
 
@@ -31,14 +31,9 @@ func (t *Table) ShortfallAfter(changed *session.Application) (_ Shortfall, found
 	return Shortfall{}, false
 }
 
-// neededQuota returns the smallest quota that holds the keys which the application's settings do not allow to evict.
+// neededQuota returns the quota of which the keys that the application cannot evict fill seven eighths. The last eighth
+// has the reserve of totalLimit, and room for new sessions. Beyond it, plainKeyLimit also rejects locks and counters.
 func (a *Application) neededQuota() int64 {
-	sessions, plain := a.sessionBytes, a.plainKeyBytes()
-	if a.settings.Eviction != session.EvictNothing && a.recognisesUsers() {
-		sessions -= a.anonymous.bytes
-	}
-	if a.settings.Eviction == session.EvictVolatileTTL {
-		plain -= a.volatileKeyBytes()
-	}
-	return max(sessions+plain, quotaForPlainKeys(plain))
+	kept := a.MemoryBytes() - a.evictableBytes()
+	return kept + kept/7
 }
