@@ -64,4 +64,6 @@ func (s *Services) Defragment() {
 }
 
 // EvictExcess is kv.Service.EvictExcess.
-func (s *Services) EvictExcess(ctx context.Context) (more bool, err error) { return s.kv.EvictExcess(ctx) }
+func (s *Services) EvictExcess(ctx context.Context) (more bool, err error) {
+	return s.kv.EvictExcess(ctx)
+}
