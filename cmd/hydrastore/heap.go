@@ -36,6 +36,9 @@ const (
 	stackGrowth      = 64 // for each scanned byte of the stacks
 	minFreeBytes     = 256 << 20
 	plentifulDivisor = 3
+	// maxStackGrowth is about what a node of 1 GiB can spare. Any client can open connections, and a node without
+	// limits.memory counts all of the machine's memory as its own.
+	maxStackGrowth = 192 << 20
 )
 
 // tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
@@ -139,7 +142,7 @@ func growthForPointers(s memstats.Stats, scannedBytes int64) int64 {
 // growthForStacks returns the growth for a busy collector by its stacks. It is negative without plentiful memory.
 func growthForStacks(s memstats.Stats) int64 {
 	plentifulBytes := s.SpareBytes() - minFreeBytes
-	return min(stackGrowth*s.ScannedStackBytes, plentifulBytes/plentifulDivisor)
+	return min(stackGrowth*s.ScannedStackBytes, plentifulBytes/plentifulDivisor, maxStackGrowth)
 }
 
 // ordinaryGrowth returns the bytes by which a heap may grow between collections.

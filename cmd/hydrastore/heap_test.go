@@ -69,6 +69,7 @@ func TestHeapTracker_StacksBorrowOnlyPlentifulMemory(t *testing.T) {
 	}{
 		"some connections": {liveMiB: 100, stackMiB: 2, limitMiB: 896, gcTime: time.Second, wantGrowthMiB: 128},
 		"many connections": {liveMiB: 100, stackMiB: 20, limitMiB: 896, gcTime: time.Second, wantGrowthMiB: 180},
+		"large machine":    {liveMiB: 100, stackMiB: 20, limitMiB: 24_000, gcTime: time.Second, wantGrowthMiB: 192},
 		"idle connections": {liveMiB: 100, stackMiB: 20, limitMiB: 896, wantGrowthMiB: 38},
 		"small node":       {liveMiB: 100, stackMiB: 20, limitMiB: 448, gcTime: time.Second, wantGrowthMiB: 38},
 		"nearly full node": {liveMiB: 600, stackMiB: 20, limitMiB: 896, gcTime: time.Second, wantGrowthMiB: 66},
