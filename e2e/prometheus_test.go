@@ -41,7 +41,9 @@ func TestPrometheus_AlertsOnDeadNode(t *testing.T) {
 	testutil.RequireProgram(t, "prometheus")
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(3)
 	c.admin()
-	c.addApplication("shop")
+	if err := c.redisClient(0, c.addApplication("shop")).Ping(t.Context()).Err(); err != nil { // some charts need that
+		t.Fatal(err)
+	}
 	p := startPrometheus(t, c)
 	for _, chart := range dashboard(t) {
 		testutil.Eventually(t, "data for the chart "+chart.title, func() error {
