@@ -89,35 +89,51 @@ func TestQuota_FullCacheLeavesRoomForSmallApplication(t *testing.T) {
 	a.must(putApplication(blog))
 }
 
-func TestEvictExcess_EvictsDownToShareAsSettingsAllow(t *testing.T) {
+// evictExcess returns the shop's usage after all evictions.
+func (a *shop) evictExcess() session.ApplicationUsage {
+	a.t.Helper()
+	for steps := 0; len(a.m.ApplicationsWithEvictableExcess()) > 0; steps++ {
+		if steps > 10 {
+			a.t.Fatal("the excess does not end")
+		}
+		a.done(operation(fsm.OpEvictExcess))
+	}
+	a.done(operation(fsm.OpEvictExcess)) // another node may repeat it
+	got, _ := a.m.Application("shop")
+	return got.Usage
+}
+
+// The blog grows to 10 MiB, which leaves the shop 4 MiB of the 14 that may be in use.
+func TestEvictExcess_EvictsWhatOthersNeedAsSettingsAllow(t *testing.T) {
 	t.Parallel()
-	const share, filled = 2 << 20, 7 << 20
+	const filled, left, tolerance = 5 << 20, 4 << 20, 200 << 10
 	for name, c := range map[string]struct {
-		write       func(int, string) *fsmpb.Operation
-		eviction    session.Eviction
-		least, most int64
+		write     func(int, string) *fsmpb.Operation
+		eviction  session.Eviction
+		wantBytes int64
 	}{
-		"anonymous sessions": {anonymousSession, session.EvictAnonymous, share - 20_000, share},
-		"volatile-ttl":       {cacheEntry, session.EvictVolatileTTL, share - 20_000, share},
-		"noeviction":         {anonymousSession, session.EvictNothing, filled, 2 * filled},
-		"plain keys":         {cacheEntry, session.EvictAnonymous, filled, 2 * filled},
-		"sessions of users":  {userSession, session.EvictVolatileTTL, filled, 2 * filled},
+		"anonymous sessions": {anonymousSession, session.EvictAnonymous, left},
+		"volatile-ttl":       {cacheEntry, session.EvictVolatileTTL, left},
+		"noeviction":         {anonymousSession, session.EvictNothing, filled},
+		"plain keys":         {cacheEntry, session.EvictAnonymous, filled},
+		"sessions of users":  {userSession, session.EvictVolatileTTL, filled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := newFilledShop(t, filled, c.write)
-			users := a.m.Applications()[0].Usage.UserSessions
-			a.must(withQuota("shop", share, c.eviction))
-			for steps := 0; len(a.m.ApplicationsWithEvictableExcess()) > 0; steps++ {
-				if steps > 6 {
-					t.Fatal("the excess does not end")
-				}
-				a.done(operation(fsm.OpEvictExcess))
+			before := a.evictExcess()
+			a.must(withQuota("shop", 1<<20, c.eviction))
+			a.must(putApplication(application("blog", 1)))
+			if got := a.evictExcess(); got.MemoryBytes != before.MemoryBytes {
+				t.Errorf("with memory to spare: got %d bytes, want %d", got.MemoryBytes, before.MemoryBytes)
 			}
-			a.done(operation(fsm.OpEvictExcess)) // another node may repeat it
-			got := a.m.Applications()[0].Usage
-			if got.MemoryBytes < c.least || got.MemoryBytes > c.most || got.UserSessions != users {
-				t.Errorf("got %+v, want %d to %d bytes and %d sessions of users", got, c.least, c.most, users)
+			blog := &shop{log: a.log, name: "blog", key: 1, ids: 1_000_000}
+			for n := 1; a.m.Applications()[0].Usage.MemoryBytes < 10<<20; n++ {
+				blog.done(setText(100_000+n, strings.Repeat("x", 10_000), "blog/1"))
+			}
+			got := a.evictExcess()
+			if off := got.MemoryBytes - c.wantBytes; max(off, -off) > tolerance || got.UserSessions != before.UserSessions {
+				t.Errorf("got %+v, want %d bytes and %d sessions of users", got, c.wantBytes, before.UserSessions)
 			}
 		})
 	}

@@ -10,9 +10,12 @@ import (
 )
 
 // EvictExcess evicts up to about 1 MiB from each application that exceeds its share of the memory budget, as far as its
-// settings allow. more is false if there was no such application. Several nodes may call it at once. Errors: those of
-// a write.
+// settings allow and memory is short. more is false if there was no such application. Several nodes may call it at
+// once. Errors: those of a write.
 func (s *Service) EvictExcess(ctx context.Context) (more bool, err error) {
+	if err := s.core.CheckNotMigrating(); err != nil {
+		return false, err
+	}
 	applications := s.fsm.ApplicationsWithEvictableExcess()
 	for _, name := range applications {
 		if err := s.evictExcessOf(ctx, name); err != nil {

@@ -24,13 +24,13 @@ func Exec(s contract.Applications, key session.Key, name string, args ...string)
 	return result.Replies[0], nil
 }
 
-// FillCache stores plain keys without a TTL, whose incompressible values have about that many bytes together.
+// FillCache stores plain keys for two hours, whose incompressible values have about that many bytes together.
 func FillCache(t T, s contract.Applications, key session.Key, bytes int) {
 	t.Helper()
 	value := make([]byte, 50_000)
 	for i := range bytes / len(value) {
 		_, _ = rand.Read(value) // never fails
-		reply, err := Exec(s, key, "set", fmt.Sprint("cache:", i), string(value))
+		reply, err := Exec(s, key, "set", fmt.Sprint("cache:", i), string(value), "EX", "7200")
 		if err != nil || reply.Kind == keyspace.KindError {
 			t.Fatalf("fill the cache: %v %v", reply, err)
 		}

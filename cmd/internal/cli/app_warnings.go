@@ -52,7 +52,7 @@ func (r *clusterClient) quotaWarnings(ctx context.Context) (warnings []string) {
 				a.Name, formatMemoryUsage(quota, a.MaxMemoryBytes)))
 		}
 		if quota > 0 && a.Usage.MemoryBytes > quota {
-			warnings = append(warnings, fmt.Sprintf("%s now uses %s, so it loses the keys that it may evict; "+
+			warnings = append(warnings, fmt.Sprintf("%s now uses %s, so it can lose the keys that it may evict; "+
 				"while it still exceeds its quota, its writes fail, and those of other applications can",
 				a.Name, formatMemoryUsage(a.Usage.MemoryBytes, quota)))
 		}

@@ -6,9 +6,15 @@ import (
 
 // An application exceeds its share after that has shrunk. The excess is memory of the others, whose writes can fail
 // below their own quotas. A write evicts a little of it, but an idle application needs OpEvictExcess.
+//
+// That operation evicts only while memory is short. A share can shrink for a moment, or by mistake, as when a node
+// starts with an older configuration.
 
 // maxExcessStepBytes bounds what one OpEvictExcess frees, apart from its last key.
 const maxExcessStepBytes = 1 << 20
+
+// spareBudgetPart of the budget is kept free, so that the others can grow until the nodes notice the shortage.
+const spareBudgetPart = 8
 
 // WithEvictableExcess returns the names of the applications for which OpEvictExcess would evict a key.
 func (t *Table) WithEvictableExcess() (names []string) {
@@ -21,13 +27,15 @@ func (t *Table) WithEvictableExcess() (names []string) {
 	return names
 }
 
-// excessBytes is 0 or less if a is within its share. It disregards a shortage that other data causes, for which a must
-// lose no keys unless it writes.
+// excessBytes returns the part of the application's memory beyond its share that others may soon need, or at most 0.
 func (t *Table) excessBytes(use memoryUse, a *Application) int64 {
-	if t.budget.Bytes() == 0 {
+	budget := t.budget.Bytes()
+	if budget == 0 || a.settings.Reclassifying { // a plain key may turn out to be a user's session
 		return 0
 	}
-	return a.MemoryBytes() - use.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
+	free := budget - (use.Total - use.Held + use.Charged)
+	beyondShare := a.MemoryBytes() - use.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
+	return min(beyondShare, budget/spareBudgetPart-free)
 }
 
 // evictableBytes returns the memory of the keys that the application's settings allow to evict.

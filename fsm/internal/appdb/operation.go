@@ -12,7 +12,7 @@ import (
 const (
 	OpWatch          = "#watch"           // key → [token, exists]
 	OpDeleteSessions = "#delete-sessions" // deletes a batch of sessions; replies whether any are left in the database
-	OpEvictExcess    = "#evict-excess"    // evicts a batch of keys if the application exceeds its share; replies OK
+	OpEvictExcess    = "#evict-excess"    // see Table.WithEvictableExcess; replies OK
 	opReclassify     = "#reclassify"      // see KeyInfo.ConvertToSessionOperation
 	opTime           = "#time"            // see TimeOperation
 	OpCacheScript    = "#cache-script"    // see CacheScriptOperation
