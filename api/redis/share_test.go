@@ -19,7 +19,7 @@ func fourteenConnections(c *redis.Config) { c.MaxConnections, c.MaxConnectionsPe
 // wantExceeded checks an application's count in hydrastore_redis_quota_exceeded_total.
 func (h *fixture) wantExceeded(application, quota string, want float64) {
 	h.t.Helper()
-	if got := h.counter("hydrastore_redis_quota_exceeded_total", application, quota); got != want {
+	if got := h.metric("hydrastore_redis_quota_exceeded_total", application, quota); got != want {
 		h.t.Errorf("%s exceeded its %s %v times, want %v", application, quota, got, want)
 	}
 }
