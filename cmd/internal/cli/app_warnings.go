@@ -52,8 +52,8 @@ func (r *clusterClient) quotaWarnings(ctx context.Context) (warnings []string) {
 				a.Name, formatMemoryUsage(quota, a.MaxMemoryBytes)))
 		}
 		if quota > 0 && a.Usage.MemoryBytes > quota {
-			warnings = append(warnings, fmt.Sprintf("%s now uses %s, so it can lose the keys that it may evict; "+
-				"while it still exceeds its quota, its writes fail, and those of other applications can",
+			warnings = append(warnings, fmt.Sprintf("%s now uses %s, so its keys can be evicted. "+
+				"If too few can, its writes fail, and other applications can run out of memory",
 				a.Name, formatMemoryUsage(a.Usage.MemoryBytes, quota)))
 		}
 	}
