@@ -29,7 +29,7 @@ const (
 	excessStepInterval = 20 * time.Millisecond
 )
 
-// evictExcessLoop shrinks the applications that exceed their share of the budget, until ctx is done.
+// evictExcessLoop calls kv.Service.EvictExcess until ctx is done.
 func (n *Node) evictExcessLoop(ctx context.Context) {
 	for pause := excessPollInterval; ; {
 		select {

@@ -17,7 +17,6 @@ const (
 	// maxResponseBytes limits each response of a provider.
 	maxResponseBytes = 1 << 20
 	// maxDocumentBytes limits a key set and a discovery document. Any client can have a token checked against every key.
-	// It holds 80 RSA keys with their certificates.
 	maxDocumentBytes = 128 << 10
 	// maxResponseHeaderBytes replaces Go's default of 10 MiB, because short fields take many times their size.
 	maxResponseHeaderBytes = 64 << 10

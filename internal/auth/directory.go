@@ -211,7 +211,7 @@ func (d *Directory) lookUp(ctx context.Context, user string, read entryReader) (
 	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout)
 	defer cancel()
 	found, err := d.readFromPool(ctx, who, read)
-	if errors.Is(err, errTooManyBytes) && d.config.Kind == OpenLDAP {
+	if errors.Is(err, errResponsesTooLarge) && d.config.Kind == OpenLDAP {
 		found, err = d.readWithoutReferrals(ctx, who, read)
 	}
 	if err != nil {

@@ -30,11 +30,11 @@ func LimitDirectoryResponseDepth() { ber.MaxNestingDepth = maxResponseDepth }
 // errIncompleteLookup means that a limit has hidden whether a user is enabled and allowed.
 var errIncompleteLookup = errors.New("the lookup is incomplete")
 
-// errTooManyBytes is errIncompleteLookup for maxLookupBytes or maxLookupElements.
-var errTooManyBytes = fmt.Errorf("%w: too many bytes", errIncompleteLookup)
+// errResponsesTooLarge is errIncompleteLookup for maxLookupBytes or maxLookupElements.
+var errResponsesTooLarge = fmt.Errorf("%w: the responses are too large", errIncompleteLookup)
 
 func errLookupTooLarge() error {
-	return &session.Error{Code: session.CodeTooLarge, Err: errTooManyBytes,
+	return &session.Error{Code: session.CodeTooLarge, Err: errResponsesTooLarge,
 		Message: fmt.Sprintf("the user's entry and groups in the directory exceed %d KiB or %d elements; remove values "+
 			"of the e-mail attribute, or groups", maxLookupBytes>>10, maxLookupElements)}
 }
