@@ -7,7 +7,6 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // UsersRecognisedKey exists in MetadataDatabase once a session has had a user under the application's current profile.
@@ -46,7 +45,7 @@ func (s Session) isReused() bool { return s.lastAccessMS() > s.CreatedMS+firstRe
 // depends on it.
 func (t *Table) accessDueMS(a *Application, s Session) int64 {
 	switch {
-	case !t.isEvictable(s) || a.settings.Eviction == session.EvictNothing || !a.recognisesUsers():
+	case !t.isEvictable(s) || !a.evictsAnonymousSessions():
 		return 0
 	case s.isReused():
 		return s.lastAccessMS() + accessResolutionMS

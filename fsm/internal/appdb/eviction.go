@@ -18,6 +18,32 @@ const (
 	probationaryShare = 8
 )
 
+// evictsAnonymousSessions reports whether the application's sessions without a user are evictable. That requires that
+// they are known to be anonymous.
+func (a *Application) evictsAnonymousSessions() bool {
+	return a.settings.Eviction != session.EvictNothing && a.recognisesUsers()
+}
+
+// evictsVolatileKeys reports whether the application's plain keys with a TTL are evictable.
+func (a *Application) evictsVolatileKeys() bool {
+	return a.settings.Eviction == session.EvictVolatileTTL
+}
+
+// evictableBytes returns the memory that can be evicted without a write of the application. There is none during a
+// reclassification, because any key may turn out to be a user's session.
+func (a *Application) evictableBytes() (bytes int64) {
+	if a.settings.Reclassifying {
+		return 0
+	}
+	if a.evictsAnonymousSessions() {
+		bytes += a.anonymous.bytes
+	}
+	if a.evictsVolatileKeys() {
+		bytes += a.volatileKeyBytes()
+	}
+	return bytes
+}
+
 // evictionPlan selects the keys that make room for a transaction. It changes nothing until carryOut, so that a
 // transaction for which too little can be evicted costs no key.
 type evictionPlan struct {
@@ -96,18 +122,15 @@ func (p *evictionPlan) hasWorkLeft() bool { return p.o.evictionWork <= p.maxWork
 // needsMoreWork reports whether the plan has exceeded a limit that its command could raise.
 func (p *evictionPlan) needsMoreWork() bool { return !p.hasWorkLeft() && p.maxWork < maxEvictionWork }
 
-// mayEvictSessions reports whether the application's sessions without a user may be evicted, which requires that they
-// are known to be anonymous.
+// mayEvictSessions is Application.evictsAnonymousSessions for one transaction.
 func (o *overlay) mayEvictSessions() bool {
 	switch {
-	case o.app.settings.Eviction == session.EvictNothing:
-		return false
 	case slices.ContainsFunc(o.keys, (*txKey).storesUserSession): // also the first login needs room
-		return true
+		return o.app.settings.Eviction != session.EvictNothing
 	case o.app.settings.Reclassifying && o.op.GetName() != opReclassify: // the new profile has not read all sessions yet
 		return false
 	}
-	return o.app.recognisesUsers()
+	return o.app.evictsAnonymousSessions()
 }
 
 func (k *txKey) storesUserSession() bool { return k.storesSession() && k.owner != "" }
@@ -176,7 +199,7 @@ func (p *evictionPlan) nextSegment() *segmentCursor {
 func (p *evictionPlan) isExpired(it *kvstore.Item) bool { return it.Expired(p.o.t.env.ClockMS) }
 
 func (p *evictionPlan) mayRemove(it *kvstore.Item) bool {
-	return p.isExpired(it) || p.o.app.settings.Eviction == session.EvictVolatileTTL
+	return p.isExpired(it) || p.o.app.evictsVolatileKeys()
 }
 
 func (p *evictionPlan) addVolatileKey() bool { return p.addPlainKey(p.mayRemove) }

@@ -1,9 +1,5 @@
 package appdb
 
-import (
-	"github.com/hydrastore/hydrastore/session"
-)
-
 // An application exceeds its share after that has shrunk. The excess is memory of the others, whose writes can fail
 // below their own quotas. A write evicts a little of it, but an idle application needs OpEvictExcess.
 //
@@ -20,38 +16,27 @@ const spareBudgetPart = 8
 func (t *Table) WithEvictableExcess() (names []string) {
 	use := t.memoryUse()
 	for a := range t.All() {
-		if t.excessBytes(use, a) > 0 && a.evictableBytes() > 0 {
+		if t.evictableExcess(use, a) > 0 {
 			names = append(names, a.settings.Name)
 		}
 	}
 	return names
 }
 
-// excessBytes returns the part of the application's memory beyond its share that others may soon need, or at most 0.
-func (t *Table) excessBytes(use memoryUse, a *Application) int64 {
+// evictableExcess returns the evictable bytes beyond the application's share that others may soon need, or at most 0.
+func (t *Table) evictableExcess(use memoryUse, a *Application) int64 {
 	budget := t.budget.Bytes()
-	if budget == 0 || a.settings.Reclassifying { // a plain key may turn out to be a user's session
+	if budget == 0 {
 		return 0
 	}
 	free := budget - (use.Total - use.Held + use.Charged)
 	beyondShare := a.MemoryBytes() - use.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
-	return min(beyondShare, budget/spareBudgetPart-free)
-}
-
-// evictableBytes returns the memory of the keys that the application's settings allow to evict.
-func (a *Application) evictableBytes() (bytes int64) {
-	if a.settings.Eviction != session.EvictNothing && !a.settings.Reclassifying && a.recognisesUsers() {
-		bytes += a.anonymous.bytes
-	}
-	if a.settings.Eviction == session.EvictVolatileTTL {
-		bytes += a.volatileKeyBytes()
-	}
-	return bytes
+	return min(beyondShare, budget/spareBudgetPart-free, a.evictableBytes())
 }
 
 // evictExcess commits OpEvictExcess. Unlike a write, it evicts what it can although that does not suffice.
 func (o *overlay) evictExcess() {
 	p := o.newEvictionPlan()
-	p.addAnyKeys(min(o.t.excessBytes(o.t.memoryUse(), o.app), maxExcessStepBytes))
+	p.addAnyKeys(min(o.t.evictableExcess(o.t.memoryUse(), o.app), maxExcessStepBytes))
 	p.carryOut()
 }
