@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -29,16 +30,21 @@ const (
 	excessStepInterval = 20 * time.Millisecond
 )
 
-// evictExcessLoop calls kv.Service.EvictExcess until ctx is done.
+// evictExcessLoop calls kv.Service.EvictExcess until ctx is done. It logs the first of consecutive failures.
 func (n *Node) evictExcessLoop(ctx context.Context) {
-	for pause := excessPollInterval; ; {
+	pause, isFailing := excessPollInterval, false
+	for {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
-		pause = excessPollInterval
-		if more, err := n.Services.EvictExcess(ctx); more && err == nil { // the next poll retries after an error
+		more, err := n.Services.EvictExcess(ctx)
+		if err != nil && !isFailing && ctx.Err() == nil {
+			n.logger.Warn("an application exceeds its quota, and the eviction failed; retrying", slog.Any("error", err))
+		}
+		pause, isFailing = excessPollInterval, err != nil
+		if more && !isFailing {
 			pause = excessStepInterval
 		}
 	}

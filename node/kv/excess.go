@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -10,16 +11,16 @@ import (
 )
 
 // EvictExcess evicts up to about 1 MiB from each application that exceeds its share of the memory budget, as far as its
-// settings allow and memory is short. more is false if there was no such application. Several nodes may call it at
-// once. Errors: those of a write.
+// settings allow and memory is short. more is false if there was no such application, or during a migration. Several
+// nodes may call it at once. Errors: those of a write.
 func (s *Service) EvictExcess(ctx context.Context) (more bool, err error) {
-	if err := s.core.CheckNotMigrating(); err != nil {
-		return false, err
+	if s.core.CheckNotMigrating() != nil {
+		return false, nil
 	}
 	applications := s.fsm.ApplicationsWithEvictableExcess()
 	for _, name := range applications {
 		if err := s.evictExcessOf(ctx, name); err != nil {
-			return true, err
+			return true, fmt.Errorf("evict keys of %s: %w", name, err)
 		}
 	}
 	return len(applications) > 0, nil
