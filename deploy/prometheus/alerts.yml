@@ -105,8 +105,21 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the memory for users is used. Logins will soon be rejected."
           description: Give the smallest node more memory, give every application a lower, fixed quota, or revoke sessions.
 
+      - alert: HydrastoreAccountRejected
+        expr: hydrastore_declared_accounts_rejected > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has rejected an account that {{ $labels.instance }} declares. Its keys may not work."
+          description: The node's log names the account and the cause. Correct that, and restart the node.
+
       - alert: HydrastoreApplicationShare
-        expr: sum by (job, application, quota) (increase(hydrastore_redis_quota_exceeded_total[5m])) > 0
+        expr: |
+          sum by (job, application, quota) (
+            # a new series, whose first sample may already be above 0
+            (hydrastore_redis_quota_exceeded_total unless last_over_time(hydrastore_redis_quota_exceeded_total[1h] offset 5m))
+              or increase(hydrastore_redis_quota_exceeded_total[5m])
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: "The application {{ $labels.application }} exceeds its share of Redis {{ $labels.quota }}."

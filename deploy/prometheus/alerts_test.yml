@@ -113,6 +113,27 @@ tests:
         exp_samples: [{labels: '{alertname="HydrastoreApplicationShare"}', value: 1}]
       - {expr: *firing, eval_time: 20m}
 
+  - name: an application first connects in minute 10, and loses connections before the next scrape
+    interval: 1m
+    input_series:
+      - series: 'hydrastore_redis_quota_exceeded_total{job="hydrastore", application="shop", quota="connections"}'
+        values: "_x10 270x20"
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: [{labels: '{alertname="HydrastoreApplicationShare"}', value: 1}]
+      - {expr: *firing, eval_time: 20m}
+
+  - name: a declared account is rejected after a restore in minute 10
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_declared_accounts_rejected{job="hydrastore", instance="node1"}', values: "0x9 1x20"}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="HydrastoreAccountRejected"}', value: 1}]
+
   - name: the only backup runs after 10 hours
     interval: 5m
     input_series:

@@ -87,7 +87,7 @@ func New(c Config) *Admin {
 	}
 }
 
-// Collectors returns the metrics of the replicated state.
+// Collectors returns the metrics of the replicated state and of the declared accounts.
 func (a *Admin) Collectors() []prometheus.Collector {
-	return metric.Set{metric.CollectorFunc(a.metrics.collect)}
+	return metric.Set{metric.CollectorFunc(a.metrics.collect), metric.CollectorFunc(a.Declarer.collect)}
 }

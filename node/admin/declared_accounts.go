@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,6 +26,8 @@ type Declarer struct {
 	sessions     Sessions
 	policies     []session.Policy
 	logger       *slog.Logger
+
+	rejected atomic.Int64 // accounts, in the latest complete ApplyDeclaredAccounts
 }
 
 // Users is what a Declarer needs of package accounts.
@@ -64,37 +68,38 @@ func (a DeclaredAccount) usesPolicy(name string) bool {
 // writes nothing if the cluster already matches, and all nodes may call it at once. It returns an error only if a retry
 // can succeed. An account that the cluster rejects is logged and skipped, so that it cannot stop the node from serving.
 func (d *Declarer) ApplyDeclaredAccounts(ctx context.Context, accounts []DeclaredAccount) error {
-	var needMemory []DeclaredAccount // a later account can lower the quota that is in their way
-	for _, a := range accounts {
-		err := d.apply(ctx, a)
-		if session.CodeOf(err) == session.CodeOutOfMemory {
-			needMemory = append(needMemory, a)
-		} else if err := d.skipIfRejected(ctx, a, err); err != nil {
-			return err
+	var rejected int64
+	queue := slices.Clone(accounts)
+	for i := 0; i < len(queue); i++ {
+		a, isFirstAttempt := queue[i], i < len(accounts)
+		switch err := d.apply(ctx, a); {
+		case err == nil:
+		case ctx.Err() != nil || isTransient(err):
+			return fmt.Errorf("apply account %s: %w", a.Name, err)
+		case isFirstAttempt && session.CodeOf(err) == session.CodeOutOfMemory:
+			queue = append(queue, a) // a later account can lower the quota that is in its way
+		default:
+			rejected++
+			d.logger.Error("a declared account is rejected; correct it and restart the node",
+				slog.String("account", a.Name), slog.Any("error", err))
 		}
 	}
-	for _, a := range needMemory {
-		if err := d.skipIfRejected(ctx, a, d.apply(ctx, a)); err != nil {
-			return err
-		}
-	}
+	d.rejected.Store(rejected)
 	return nil
 }
 
-// skipIfRejected takes the result of apply. It returns an error if a retry can succeed, and otherwise logs it.
-func (d *Declarer) skipIfRejected(ctx context.Context, a DeclaredAccount, err error) error {
-	switch {
-	case err == nil:
-	case ctx.Err() != nil || slices.Contains([]session.Code{
+// isTransient reports whether a retry can succeed although the declaration and the cluster's data stay the same.
+func isTransient(err error) bool {
+	return slices.Contains([]session.Code{
 		session.CodeNoQuorum, session.CodeOutcomeUnknown, session.CodeUnavailable, session.CodeOverloaded,
 		session.CodeIndexTimeout,
-	}, session.CodeOf(err)):
-		return fmt.Errorf("apply account %s: %w", a.Name, err)
-	default:
-		d.logger.Error("a declared account is rejected; correct it and restart the node",
-			slog.String("account", a.Name), slog.Any("error", err))
-	}
-	return nil
+	}, session.CodeOf(err))
+}
+
+func (d *Declarer) collect(out metric.SampleWriter) {
+	out.Gauge("declared_accounts_rejected",
+		"Accounts in this node's configuration that the cluster rejected at the node's start or after a restore.",
+		float64(d.rejected.Load()))
 }
 
 func (d *Declarer) apply(ctx context.Context, a DeclaredAccount) error {

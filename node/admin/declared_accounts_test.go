@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/admin"
@@ -127,6 +129,40 @@ func TestDeclaredAccounts_RejectedQuotaStopsNoKeyRotation(t *testing.T) {
 	if opensShop(t, s, old) || !opensShop(t, s, next) {
 		t.Error("want only the new key to open the shop")
 	}
+}
+
+func TestDeclaredAccounts_MetricCountsCurrentRejections(t *testing.T) {
+	t.Parallel()
+	s, blogKey := nodetest.New(t, nodetest.Options{}), randomKey(t)
+	s.ReportMemory(t, 256<<20)
+	shop, blog := declaredShop(randomKey(t)), declaredShop(blogKey)
+	blog.Name, blog.Application.Name = "blog", "blog"
+	declare(t, s, blog)
+	nodetest.FillCache(t, s, blogKey, 3<<20)
+	for _, step := range []struct {
+		quotaBytes int64
+		want       float64
+	}{{10 << 20, 1}, {1 << 20, 0}} {
+		shop.Application.MaxMemoryBytes = step.quotaBytes
+		declare(t, s, shop, blog)
+		if got := rejectedAccounts(t, s); got != step.want {
+			t.Errorf("with a quota of %d: got %v rejected accounts, want %v", step.quotaBytes, got, step.want)
+		}
+	}
+}
+
+func rejectedAccounts(t *testing.T, s *nodetest.Server) float64 {
+	t.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(s.Admin.Collectors()...)
+	families, err := registry.Gather()
+	for _, family := range families {
+		if family.GetName() == "hydrastore_declared_accounts_rejected" {
+			return family.Metric[0].Gauge.GetValue()
+		}
+	}
+	t.Fatalf("the metric is missing; error %v", err)
+	return 0
 }
 
 func TestDeclaredAccounts_KeepManualRevocationAndDetectedFramework(t *testing.T) {
