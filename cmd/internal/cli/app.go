@@ -103,7 +103,7 @@ func (p *Program) appAddCommand() *cobra.Command {
 		if err != nil {
 			return r.addHintIfApplicationExists(ctx, args[0], err)
 		}
-		r.printWarnings(r.quotaWarnings(ctx))
+		r.program.printWarnings(quotaWarnings(ctx, r.Client))
 		return r.printApplicationRedisURL(created)
 	})
 }
@@ -152,7 +152,7 @@ func (p *Program) appSetCommand() *cobra.Command {
 			return err
 		}
 		if c.Flags().Changed("max-memory") {
-			r.printWarnings(r.quotaWarnings(ctx))
+			r.program.printWarnings(quotaWarnings(ctx, r.Client))
 		}
 		return r.printMessage(apiv1.FromApplication(a), "application %s updated", a.Name)
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -39,9 +40,9 @@ func (r *clusterClient) incompleteRevocationWarnings(ctx context.Context, f sess
 }
 
 // quotaWarnings returns warnings about the applications that get less than their fixed quota, or exceed the quota in
-// force. A new or changed quota can cause both for any application.
-func (r *clusterClient) quotaWarnings(ctx context.Context) (warnings []string) {
-	all, _, err := r.ListApplications(ctx)
+// force. A new or changed quota can cause both for any application, and so can a restore into smaller nodes.
+func quotaWarnings(ctx context.Context, c *client.Client) (warnings []string) {
+	all, _, err := c.ListApplications(ctx)
 	if err != nil {
 		return []string{"the quotas could not be checked: " + err.Error()}
 	}
@@ -60,8 +61,8 @@ func (r *clusterClient) quotaWarnings(ctx context.Context) (warnings []string) {
 	return warnings
 }
 
-func (r *clusterClient) printWarnings(warnings []string) {
+func (p *Program) printWarnings(warnings []string) {
 	for _, warning := range warnings {
-		fmt.Fprintln(r.program.Stderr, "warning:", warning)
+		fmt.Fprintln(p.Stderr, "warning:", warning)
 	}
 }

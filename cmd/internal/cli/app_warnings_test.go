@@ -1,11 +1,36 @@
 package cli_test
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 )
+
+func TestRestoreAndMigrate_WarnOfQuotasThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	x, file := newTerminal(t), filepath.Join(t.TempDir(), "all.backup")
+	large, _ := startCluster(t, nil)
+	small, smallNode := startCluster(t, func(c *node.Config) { c.MemoryBytes = 256 << 20 })
+	testutil.Eventually(t, "a budget", func() bool {
+		status, err := smallNode.ClusterStatus(t.Context(), operator)
+		return err == nil && status.MemoryBudgetBytes > 0
+	})
+	x.must("app add shop --max-memory 64MiB" + socketOf(large))
+	x.must("backup " + file + socketOf(large))
+	for _, line := range []string{
+		"restore --sessions keep " + file + socketOf(small),
+		"migrate --drop-target --from " + large + " --to " + small,
+	} {
+		const want = "warning: shop gets 12 MiB of 64 MiB"
+		if _, got, code := x.run(line); code != 0 || !strings.Contains(got, want) {
+			t.Errorf("%s: got exit code %d and %q, want 0 and %q", line, code, got, want)
+		}
+	}
+}
 
 func TestAppSet_WarnsOfQuotasThatDoNotFit(t *testing.T) {
 	t.Parallel()

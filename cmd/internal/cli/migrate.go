@@ -64,6 +64,7 @@ The new cluster's encryption.keys_file must contain the old cluster's current ke
 				fmt.Fprintf(p.Stdout, "migrated: %s, %s\n", pluralize(m.restored.Users, "account"),
 					pluralize(m.restored.Sessions, "session"))
 			}
+			p.printWarnings(quotaWarnings(c.Context(), m.to.Client))
 			m.logf("Took %v. The new cluster is serving, and the old one stays closed.\nTo roll back: %s",
 				time.Since(start).Round(time.Millisecond), "hydrastore migrate --from "+to+" --to "+from+" --drop-target")
 			return nil

@@ -75,6 +75,7 @@ func (r *clusterClient) restore(ctx context.Context, name string, o session.Rest
 		return explainRestoreError(name, err)
 	}
 	fmt.Fprintf(r.program.Stderr, "took %v\n", time.Since(start).Round(time.Millisecond))
+	r.program.printWarnings(quotaWarnings(ctx, r.Client))
 	return r.printMessage(apiv1.FromRestoreResult(restored),
 		"restored as of %s: %s, %s; skipped as expired: %d. The cluster is serving again%s",
 		restored.Time.Format(time.RFC3339), pluralize(restored.Users, "account"), pluralize(restored.Sessions, "session"),

@@ -163,7 +163,7 @@ func (p *Program) sessionRevokeCommand() *cobra.Command {
 		if revoked.Count == 0 && filter.User != "" && !strings.Contains(filter.User, "/") {
 			warnings = append(warnings, "The user of an application is named REALM/ID, such as shop/"+filter.User+".")
 		}
-		defer r.printWarnings(warnings)
+		defer r.program.printWarnings(warnings)
 		return r.printMessage(
 			apiv1.FromRevokeResult(revoked),
 			"%s",

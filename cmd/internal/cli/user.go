@@ -295,7 +295,7 @@ func (p *Program) userEnableDisableCommand(verb string, disabled bool, shortHelp
 				"needs a new one from hydrastore app key "+changed.Name)
 		}
 		if disabled {
-			defer r.printWarnings(warnings)
+			defer r.program.printWarnings(warnings)
 		}
 		return r.printMessage(apiv1.FromUserResult(changed), "user %s %sd", changed.Name, verb)
 	})
