@@ -89,6 +89,26 @@ func TestQuota_FullCacheLeavesRoomForSmallApplication(t *testing.T) {
 	a.must(putApplication(blog))
 }
 
+func TestQuota_DoesNotShrinkBelowUnclassifiedKeys(t *testing.T) {
+	t.Parallel()
+	withPatterns := func(quotaBytes int64) *fsmpb.Command {
+		c := withQuota("shop", quotaBytes, session.EvictVolatileTTL)
+		c.GetPutApplication().Settings.SessionPatterns = []string{"1*"}
+		return c
+	}
+	a, blog := newFilledShop(t, 7<<20, cacheEntry), putApplication(application("blog", 1))
+	a.wantField(withPatterns(1<<20), session.CodeOutOfMemory, "max_memory_bytes")
+	a.must(withPatterns(11 << 20))
+	a.wantField(withPatterns(1<<20), session.CodeOutOfMemory, "max_memory_bytes")
+	a.must(withPatterns(0))
+	a.wantField(blog, session.CodeOutOfMemory, "max_memory_bytes")
+
+	finished := &fsmpb.Classify{Application: "shop", Generation: a.m.AppSettings("shop").Generation}
+	a.must(&fsmpb.Command{Kind: &fsmpb.Command_Classify{Classify: finished}})
+	a.must(blog)
+	a.must(withPatterns(1 << 20))
+}
+
 // evictExcess returns the shop's usage after all evictions.
 func (a *shop) evictExcess() session.ApplicationUsage {
 	a.t.Helper()

@@ -123,7 +123,7 @@ func (s *state) checkUserGrowth(user userSlot, bytes int) *session.Error {
 }
 
 // checkQuota rejects the new or changed quota of an application if it needs memory that users hold, or that another
-// application cannot evict. Granting it would stop their logins.
+// application cannot evict. Granting it would stop their logins. Nor may it evict the application's own.
 func (s *state) checkQuota(a *session.Application) *session.Error {
 	reject := func(format string, args ...any) *session.Error {
 		return &session.Error{Code: session.CodeOutOfMemory, Field: "max_memory_bytes",
@@ -132,6 +132,11 @@ func (s *state) checkQuota(a *session.Application) *session.Error {
 	used, before := s.userMemory(nil)
 	if _, after := s.userMemory(a); after < before && used > after {
 		return reject("users and their sessions hold the memory that this quota needs; set a lower quota (--max-memory)")
+	}
+	if s.applications.ExposesUnclassifiedKeys(a) {
+		return &session.Error{Code: session.CodeOutOfMemory, Field: "max_memory_bytes",
+			Message: "this quota could evict users' sessions that the new profile has not recognised yet; " +
+				"change the profile first, and lower the quota once the keys are reclassified"}
 	}
 	if short, found := s.applications.ShortfallAfter(a); found {
 		return reject("this quota would leave %s to the application %s, which needs %s for its keys and new sessions; "+

@@ -12,12 +12,7 @@ type Shortfall struct {
 // ShortfallAfter returns the first other application, by name, whose share would shrink below its needs if an
 // application were added with or changed to these settings. There is none while the budget is unknown.
 func (t *Table) ShortfallAfter(changed *session.Application) (_ Shortfall, found bool) {
-	pool, before := t.budget.ApplicationBytes(), t.memoryUse()
-	after := before
-	if old := t.Find(changed.Name); old != nil {
-		after.addRequest(old.settings.MaxMemoryBytes, pool, -1)
-	}
-	after.addRequest(changed.MaxMemoryBytes, pool, 1)
+	pool, before, after := t.budget.ApplicationBytes(), t.memoryUse(), t.memoryUseWith(changed)
 	for _, a := range t.sortedByName() {
 		if a.settings.Name == changed.Name {
 			continue
@@ -29,6 +24,30 @@ func (t *Table) ShortfallAfter(changed *session.Application) (_ Shortfall, found
 		}
 	}
 	return Shortfall{}, false
+}
+
+// ExposesUnclassifiedKeys reports whether these settings would lower an application's quota below its use while it
+// evicts plain keys that await their reclassification. Those may be the sessions of users.
+func (t *Table) ExposesUnclassifiedKeys(changed *session.Application) bool {
+	a := t.Find(changed.Name)
+	if a == nil || changed.Eviction != session.EvictVolatileTTL || a.volatileKeyBytes() == 0 {
+		return false
+	}
+	isReclassifying := a.settings.Reclassifying || !classifyAlike(a.settings.Application, *changed)
+	pool := t.budget.ApplicationBytes()
+	before := t.memoryUse().share(a.settings.MaxMemoryBytes, pool)
+	after := t.memoryUseWith(changed).share(changed.MaxMemoryBytes, pool)
+	return isReclassifying && after < before && after < a.MemoryBytes()
+}
+
+// memoryUseWith is memoryUse after an application was added with or changed to these settings.
+func (t *Table) memoryUseWith(changed *session.Application) memoryUse {
+	use, pool := t.memoryUse(), t.budget.ApplicationBytes()
+	if old := t.Find(changed.Name); old != nil {
+		use.addRequest(old.settings.MaxMemoryBytes, pool, -1)
+	}
+	use.addRequest(changed.MaxMemoryBytes, pool, 1)
+	return use
 }
 
 // neededQuota returns the quota of which the keys that the application cannot evict fill seven eighths. The last eighth
