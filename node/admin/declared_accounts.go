@@ -69,7 +69,7 @@ func (a DeclaredAccount) usesPolicy(name string) bool {
 // can succeed. An account that the cluster rejects is logged and skipped, so that it cannot stop the node from serving.
 func (d *Declarer) ApplyDeclaredAccounts(ctx context.Context, accounts []DeclaredAccount) error {
 	var rejected int64
-	queue := slices.Clone(accounts)
+	queue := d.existingApplicationsFirst(accounts)
 	for i := 0; i < len(queue); i++ {
 		a, isFirstAttempt := queue[i], i < len(accounts)
 		switch err := d.apply(ctx, a); {
@@ -86,6 +86,20 @@ func (d *Declarer) ApplyDeclaredAccounts(ctx context.Context, accounts []Declare
 	}
 	d.rejected.Store(rejected)
 	return nil
+}
+
+// existingApplicationsFirst returns a reordered copy. The new settings of an application decide how much memory it can
+// give up for a new one.
+func (d *Declarer) existingApplicationsFirst(accounts []DeclaredAccount) []DeclaredAccount {
+	var existing, others []DeclaredAccount
+	for _, a := range accounts {
+		if d.fsm.AppSettings(a.Name) != nil {
+			existing = append(existing, a)
+		} else {
+			others = append(others, a)
+		}
+	}
+	return append(existing, others...)
 }
 
 // isTransient reports whether a retry can succeed although the declaration and the cluster's data stay the same.

@@ -131,6 +131,23 @@ func TestDeclaredAccounts_RejectedQuotaStopsNoKeyRotation(t *testing.T) {
 	}
 }
 
+func TestDeclaredAccounts_NewApplicationIsCheckedAgainstNewSettings(t *testing.T) {
+	t.Parallel()
+	s, key := nodetest.New(t, nodetest.Options{}), randomKey(t)
+	s.ReportMemory(t, 256<<20)
+	shop, blog := declaredShop(key), declaredShop(randomKey(t))
+	blog.Name, blog.Application.Name = "blog", "blog"
+	shop.Application.Eviction = session.EvictVolatileTTL
+	declare(t, s, shop)
+	nodetest.FillCache(t, s, key, 7<<20)
+	shop.Application.Eviction = session.EvictNothing
+	declare(t, s, blog, shop)
+	_, _, err := s.GetApplication(t.Context(), contract.Call{Operator: true}, "blog")
+	if session.CodeOf(err) != session.CodeNotFound {
+		t.Errorf("got %v, want no blog, because the shop can no longer evict its cache", err)
+	}
+}
+
 func TestDeclaredAccounts_MetricCountsCurrentRejections(t *testing.T) {
 	t.Parallel()
 	s, blogKey := nodetest.New(t, nodetest.Options{}), randomKey(t)
