@@ -68,7 +68,7 @@ func (f *appFlags) change(c *cobra.Command) (ch session.ApplicationChange) {
 	if c.Flags().Changed("session-pattern") {
 		ch.SessionPatterns = new(slices.DeleteFunc(f.sessionPatterns, func(p string) bool { return p == "" }))
 	}
-	if c.Flags().Changed("max-memory") {
+	if c.Flags().Changed("max-memory") || c.Flags().Changed("eviction") {
 		ch.MaxMemoryBytes = new(int64(f.maxMemory))
 	}
 	if c.Flags().Changed("eviction") {

@@ -39,8 +39,8 @@ func (r *clusterClient) incompleteRevocationWarnings(ctx context.Context, f sess
 	return warnings
 }
 
-// quotaWarnings returns warnings about the applications that get less than their fixed quota, or exceed the quota in
-// force. A new or changed quota can cause both for any application, and so can a restore into smaller nodes.
+// quotaWarnings returns warnings about the applications that get less than their fixed quota, or exceed the limits
+// in force. A new or changed quota can cause both for any application, and so can a restore into smaller nodes.
 func quotaWarnings(ctx context.Context, c *client.Client) (warnings []string) {
 	all, _, err := c.ListApplications(ctx)
 	if err != nil {
@@ -56,6 +56,9 @@ func quotaWarnings(ctx context.Context, c *client.Client) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s now uses %s, so its keys can be evicted. "+
 				"If too few can, its writes fail, and other applications can run out of memory",
 				a.Name, formatMemoryUsage(a.Usage.MemoryBytes, quota)))
+		} else if limit := a.Usage.PlainKeyQuotaBytes; limit > 0 && a.Usage.PlainKeyBytes > limit {
+			warnings = append(warnings, fmt.Sprintf("%s now uses %s for plain keys, so new ones evict others or fail",
+				a.Name, formatMemoryUsage(a.Usage.PlainKeyBytes, limit)))
 		}
 	}
 	return warnings
