@@ -66,11 +66,6 @@ func (m *Machine) Applications() []session.Application {
 	return withReadLock(m, func(s *state) []session.Application { return s.applications.DescribeAll() })
 }
 
-// ApplicationsWithEvictableExcess returns the names of the applications for which OpEvictExcess would evict a key.
-func (m *Machine) ApplicationsWithEvictableExcess() []string {
-	return withReadLock(m, func(s *state) []string { return s.applications.WithEvictableExcess() })
-}
-
 func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *session.Error {
 	settings, err := s.parseApplication(c)
 	if err != nil {

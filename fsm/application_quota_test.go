@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -109,52 +110,94 @@ func TestQuota_DoesNotShrinkBelowUnclassifiedKeys(t *testing.T) {
 	a.must(withPatterns(1 << 20))
 }
 
-// evictExcess returns the shop's usage after all evictions.
-func (a *shop) evictExcess() session.ApplicationUsage {
-	a.t.Helper()
-	for steps := 0; len(a.m.ApplicationsWithEvictableExcess()) > 0; steps++ {
-		if steps > 10 {
-			a.t.Fatal("the excess does not end")
-		}
-		a.done(operation(fsm.OpEvictExcess))
-	}
-	a.done(operation(fsm.OpEvictExcess)) // another node may repeat it
-	got, _ := a.m.Application("shop")
+func (a *shop) usage() session.ApplicationUsage {
+	got, _ := a.m.Application(a.name)
 	return got.Usage
 }
 
-// The blog grows to 10 MiB, which leaves the shop 4 MiB of the 14 that may be in use.
-func TestEvictExcess_EvictsWhatOthersNeedAsSettingsAllow(t *testing.T) {
+// The budget is 16 MiB, and the blog's share 11. The blog stores 10 MiB of sessions unless a write fails.
+func TestReclaim_EvictsWhatOthersNeedAsSettingsAllow(t *testing.T) {
 	t.Parallel()
-	const filled, left, tolerance = 5 << 20, 4 << 20, 200 << 10
+	const budget, tolerance = 16 << 20, 30_000
 	for name, c := range map[string]struct {
-		write     func(int, string) *fsmpb.Operation
-		eviction  session.Eviction
-		wantBytes int64
+		write    func(int, string) *fsmpb.Operation
+		eviction session.Eviction
+		wantErr  error
 	}{
-		"anonymous sessions": {anonymousSession, session.EvictAnonymous, left},
-		"volatile-ttl":       {cacheEntry, session.EvictVolatileTTL, left},
-		"noeviction":         {anonymousSession, session.EvictNothing, filled},
-		"plain keys":         {cacheEntry, session.EvictAnonymous, filled},
-		"sessions of users":  {userSession, session.EvictVolatileTTL, filled},
+		"anonymous sessions": {anonymousSession, session.EvictAnonymous, nil},
+		"volatile-ttl":       {cacheEntry, session.EvictVolatileTTL, nil},
+		"noeviction":         {anonymousSession, session.EvictNothing, fsm.ErrOutOfMemory},
+		"plain keys":         {cacheEntry, session.EvictAnonymous, fsm.ErrOutOfMemory},
+		"sessions of users":  {userSession, session.EvictVolatileTTL, fsm.ErrOutOfMemory},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := newFilledShop(t, filled, c.write)
-			before := a.evictExcess()
+			a := newFilledShop(t, 8<<20, c.write)
+			before := a.usage()
 			a.must(withQuota("shop", 1<<20, c.eviction))
 			a.must(putApplication(application("blog", 1)))
-			if got := a.evictExcess(); got.MemoryBytes != before.MemoryBytes {
-				t.Errorf("with memory to spare: got %d bytes, want %d", got.MemoryBytes, before.MemoryBytes)
-			}
 			blog := &shop{log: a.log, name: "blog", key: 1, ids: 1_000_000}
-			for n := 1; a.m.Applications()[0].Usage.MemoryBytes < 10<<20; n++ {
-				blog.done(setText(100_000+n, strings.Repeat("x", 10_000), "blog/1"))
+
+			if err := blog.logInUntil(7 << 20); err != nil || a.usage().MemoryBytes != before.MemoryBytes {
+				t.Errorf("within the budget: got %v and %+v, want no eviction", err, a.usage())
 			}
-			got := a.evictExcess()
-			if off := got.MemoryBytes - c.wantBytes; max(off, -off) > tolerance || got.UserSessions != before.UserSessions {
-				t.Errorf("got %+v, want %d bytes and %d sessions of users", got, c.wantBytes, before.UserSessions)
+			if err := blog.logInUntil(10 << 20); !errors.Is(err, c.wantErr) {
+				t.Errorf("beyond the budget: got %v, want %v", err, c.wantErr)
+			}
+			got, total := a.usage(), a.m.MemoryBytes()
+			if got.UserSessions != before.UserSessions || (c.wantErr != nil && got.MemoryBytes != before.MemoryBytes) {
+				t.Errorf("the shop has lost keys that are not evictable: got %+v, had %+v", got, before)
+			}
+			if c.wantErr == nil && max(total-budget, budget-total) > tolerance {
+				t.Errorf("the state has %d bytes, want the budget", total)
 			}
 		})
+	}
+}
+
+// logInUntil stores sessions of 10 kB until the application has that many bytes, or returns the error of a write.
+func (a *shop) logInUntil(bytes int64) (err error) {
+	for err == nil && a.usage().MemoryBytes < bytes {
+		n := 100_000 + a.usage().UserSessions
+		err = a.exec(setText(n, strings.Repeat("x", 10_000), a.name+"/1")).Err
+	}
+	return err
+}
+
+// A node with too little memory reports a budget of 16 MiB for a state of 24.
+func TestReclaim_MistakenBudgetCostsInProportionToWrites(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.must(putApplication(application("blog", 1)))
+	a.done(setText(0, "cart", "shop/0"))
+	for n := 1; a.usage().MemoryBytes < 24<<20; n++ {
+		a.done(anonymousSession(n, strings.Repeat("x", 10_000)))
+	}
+	before := a.usage().MemoryBytes
+	a.must(reportMemory(smallNodeBytes, ""))
+	blog := &shop{log: a.log, name: "blog", key: 1, ids: 1_000_000}
+	if err := blog.logInUntil(1 << 20); err != nil {
+		t.Fatal(err)
+	}
+	lost, written := before-a.usage().MemoryBytes, blog.usage().MemoryBytes
+	if lost < 2*written || lost > 3*written { // whole sessions are evicted
+		t.Errorf("the shop has lost %d bytes, want two to three times %d", lost, written)
+	}
+}
+
+func TestQuota_LeavesRoomForSessionsInPlainKeys(t *testing.T) {
+	t.Parallel()
+	for bytes, isRejected := range map[int64]bool{3 << 20: false, 5 << 20: true} { // a share of 6 MiB has 4.5 for them
+		a := newShop(t, fsm.Options{})
+		a.must(reportMemory(smallNodeBytes, ""))
+		for n := 1; a.usage().MemoryBytes < bytes; n++ {
+			a.done(cacheEntry(n, strings.Repeat("x", 10_000)))
+		}
+		if blog := putApplication(application("blog", 1)); isRejected {
+			a.wantField(blog, session.CodeOutOfMemory, "max_memory_bytes")
+		} else {
+			a.must(blog)
+		}
+		a.done(cacheEntry(0, strings.Repeat("x", 10_000)))
 	}
 }

@@ -10,7 +10,6 @@ import (
 const (
 	OpWatch            = appdb.OpWatch
 	OpDeleteSessions   = appdb.OpDeleteSessions
-	OpEvictExcess      = appdb.OpEvictExcess
 	OpCacheScript      = appdb.OpCacheScript
 	OpLoadScript       = appdb.OpLoadScript
 	ScriptDatabase     = appdb.ScriptDatabase

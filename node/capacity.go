@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"log/slog"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node/storelog"
@@ -22,32 +20,6 @@ func (n *Node) reportCapacityLoop(ctx context.Context) {
 	n.Services.ReportMemoryLimitLoop(ctx, func() fsm.NodeMemory {
 		return fsm.NodeMemory{Node: n.NodeID(), Bytes: n.config.MemoryBytes, StoreBytes: storeBytes()}
 	})
-}
-
-// The pauses of evictExcessLoop. It frees up to 50 MiB a second at each node.
-const (
-	excessPollInterval = time.Second
-	excessStepInterval = 20 * time.Millisecond
-)
-
-// evictExcessLoop calls kv.Service.EvictExcess until ctx is done. It logs the first of consecutive failures.
-func (n *Node) evictExcessLoop(ctx context.Context) {
-	pause, isFailing := excessPollInterval, false
-	for {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
-		}
-		more, err := n.Services.EvictExcess(ctx)
-		if err != nil && !isFailing && ctx.Err() == nil {
-			n.logger.Warn("an application exceeds its quota, and the eviction failed; retrying", slog.Any("error", err))
-		}
-		pause, isFailing = excessPollInterval, err != nil
-		if more && !isFailing {
-			pause = excessStepInterval
-		}
-	}
 }
 
 // externalStoreBytes returns the memory limit of the external store, or 0 if it has none.

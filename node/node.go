@@ -138,7 +138,6 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.defragmentServicesLoop(running) })
 	if n.config.MemoryBytes > 0 {
 		n.work.Go(func() { n.reportCapacityLoop(running) })
-		n.work.Go(func() { n.evictExcessLoop(running) })
 	}
 	if len(n.config.Accounts) > 0 {
 		n.work.Go(func() { n.applyDeclaredAccountsLoop(running) })

@@ -62,8 +62,3 @@ func (s *Services) Defragment() {
 	s.DefragmentLocalAttributes()
 	s.kv.Defragment()
 }
-
-// EvictExcess is kv.Service.EvictExcess.
-func (s *Services) EvictExcess(ctx context.Context) (more bool, err error) {
-	return s.kv.EvictExcess(ctx)
-}

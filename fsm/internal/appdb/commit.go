@@ -32,9 +32,6 @@ func (o *overlay) commit() error {
 	if err := o.reserveMemory(); err != nil {
 		return err
 	}
-	if o.evictsExcess {
-		o.evictExcess()
-	}
 	for db, flushed := range o.flushed {
 		if flushed {
 			o.t.clearPlainKeys(o.app, db)

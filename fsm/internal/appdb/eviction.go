@@ -44,10 +44,11 @@ func (a *Application) evictableBytes() (bytes int64) {
 	return bytes
 }
 
-// evictionPlan selects the keys that make room for a transaction. It changes nothing until carryOut, so that a
-// transaction for which too little can be evicted costs no key.
+// evictionPlan selects the keys of one application that make room for a transaction. It changes nothing until carryOut,
+// so that a transaction for which too little can be evicted costs no key.
 type evictionPlan struct {
 	o       *overlay
+	app     *Application  // that loses the keys
 	maxWork keyspace.Work // of o.evictionWork
 
 	probationary, reused segmentCursor
@@ -92,17 +93,17 @@ func (c *segmentCursor) pop() (seq uint64) {
 	return next.seq
 }
 
-// newEvictionPlan returns an empty plan whose candidates are the application's expired plain keys, and the keys
-// that its setting allows to evict. Expired keys can wait long for their removal, behind those of other applications.
-func (o *overlay) newEvictionPlan() *evictionPlan {
-	p := &evictionPlan{o: o, maxWork: o.evictionLimit()}
-	if o.mayEvictSessions() {
-		p.probationary = newSegmentCursor(o.app.anonymous.probationary)
-		p.reused = newSegmentCursor(o.app.anonymous.reused)
+// newEvictionPlan returns an empty plan whose candidates are an application's expired plain keys, and the keys that its
+// setting allows to evict. Expired keys can wait long for their removal, behind those of other applications.
+func (o *overlay) newEvictionPlan(a *Application) *evictionPlan {
+	p := &evictionPlan{o: o, app: a, maxWork: o.evictionLimit()}
+	if o.mayEvictSessionsOf(a) {
+		p.probationary = newSegmentCursor(a.anonymous.probationary)
+		p.reused = newSegmentCursor(a.anonymous.reused)
 	}
 	for db := range p.volatile {
-		if !o.flushed[db] {
-			p.volatile[db] = o.app.databases[db].NextToExpire(nil)
+		if a != o.app || !o.flushed[db] {
+			p.volatile[db] = a.databases[db].NextToExpire(nil)
 		}
 	}
 	return p
@@ -122,15 +123,15 @@ func (p *evictionPlan) hasWorkLeft() bool { return p.o.evictionWork <= p.maxWork
 // needsMoreWork reports whether the plan has exceeded a limit that its command could raise.
 func (p *evictionPlan) needsMoreWork() bool { return !p.hasWorkLeft() && p.maxWork < maxEvictionWork }
 
-// mayEvictSessions is Application.evictsAnonymousSessions for one transaction.
-func (o *overlay) mayEvictSessions() bool {
+// mayEvictSessionsOf is Application.evictsAnonymousSessions for one transaction.
+func (o *overlay) mayEvictSessionsOf(a *Application) bool {
 	switch {
-	case slices.ContainsFunc(o.keys, (*txKey).storesUserSession): // also the first login needs room
-		return o.app.settings.Eviction != session.EvictNothing
-	case o.app.settings.Reclassifying && o.op.GetName() != opReclassify: // the new profile has not read all sessions yet
+	case a == o.app && slices.ContainsFunc(o.keys, (*txKey).storesUserSession): // also the first login needs room
+		return a.settings.Eviction != session.EvictNothing
+	case a.settings.Reclassifying && o.op.GetName() != opReclassify: // the new profile has not read all sessions yet
 		return false
 	}
-	return o.app.evictsAnonymousSessions()
+	return a.evictsAnonymousSessions()
 }
 
 func (k *txKey) storesUserSession() bool { return k.storesSession() && k.owner != "" }
@@ -161,7 +162,7 @@ func (p *evictionPlan) addAny() bool {
 	if p.addPlainKey(p.isExpired) {
 		return true
 	}
-	a := p.o.app
+	a := p.app
 	if a.volatileKeyBytes()-p.keyBytes > a.anonymous.bytes-p.sessionBytes {
 		return p.addVolatileKey() || p.addSession()
 	}
@@ -199,7 +200,7 @@ func (p *evictionPlan) nextSegment() *segmentCursor {
 func (p *evictionPlan) isExpired(it *kvstore.Item) bool { return it.Expired(p.o.t.env.ClockMS) }
 
 func (p *evictionPlan) mayRemove(it *kvstore.Item) bool {
-	return p.isExpired(it) || p.o.app.evictsVolatileKeys()
+	return p.isExpired(it) || p.app.evictsVolatileKeys()
 }
 
 func (p *evictionPlan) addVolatileKey() bool { return p.addPlainKey(p.mayRemove) }
@@ -217,7 +218,7 @@ func (p *evictionPlan) addPlainKey(isCandidate func(*kvstore.Item) bool) bool {
 		if next.item == nil || !isCandidate(next.item) {
 			return false
 		}
-		p.volatile[next.db] = o.app.databases[next.db].NextToExpire(next.item)
+		p.volatile[next.db] = p.app.databases[next.db].NextToExpire(next.item)
 		if !o.protectsKey(keyID{next.db, next.item.Hash}) {
 			o.evictionWork += plainCommitCost
 			p.keys = append(p.keys, next)
@@ -239,7 +240,7 @@ func (o *overlay) protectsKey(id keyID) bool {
 }
 
 func (p *evictionPlan) carryOut() {
-	t, a := p.o.t, p.o.app
+	t, a := p.o.t, p.app
 	for _, ref := range p.sessions {
 		t.sessions.Remove(ref, EndEvicted)
 	}
@@ -254,4 +255,20 @@ func (p *evictionPlan) carryOut() {
 	}
 	t.countIncident(a, session.IncidentEvicted, "anonymous sessions", int64(len(p.sessions)))
 	t.countIncident(a, session.IncidentEvicted, "plain keys", evictedKeys)
+}
+
+// evictionPlans has at most one plan for each application.
+type evictionPlans []*evictionPlan
+
+func (plans evictionPlans) freedBytes() (bytes int64) {
+	for _, p := range plans {
+		bytes += p.freedBytes()
+	}
+	return bytes
+}
+
+func (plans evictionPlans) carryOut() {
+	for _, p := range plans {
+		p.carryOut()
+	}
 }

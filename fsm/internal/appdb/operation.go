@@ -12,7 +12,6 @@ import (
 const (
 	OpWatch          = "#watch"           // key → [token, exists]
 	OpDeleteSessions = "#delete-sessions" // deletes a batch of sessions; replies whether any are left in the database
-	OpEvictExcess    = "#evict-excess"    // see Table.WithEvictableExcess; replies OK
 	opReclassify     = "#reclassify"      // see KeyInfo.ConvertToSessionOperation
 	opTime           = "#time"            // see TimeOperation
 	OpCacheScript    = "#cache-script"    // see CacheScriptOperation
@@ -23,7 +22,7 @@ const errMalformedOperation keyspace.Error = "ERR malformed operation"
 
 // InternalOperations returns the names of the operations that are not Redis commands.
 func InternalOperations() []string {
-	return []string{"", OpWatch, OpDeleteSessions, OpEvictExcess, opReclassify, opTime, OpCacheScript, OpLoadScript}
+	return []string{"", OpWatch, OpDeleteSessions, opReclassify, opTime, OpCacheScript, OpLoadScript}
 }
 
 // IsKnownOperation reports whether this release can apply an operation.
@@ -99,9 +98,6 @@ func (d database) runInternal(args []string) (keyspace.Reply, error) {
 		return keyspace.OK(), nil
 	case name == OpLoadScript && len(args) == 2:
 		d.loadScript(args[0], args[1])
-		return keyspace.OK(), nil
-	case name == OpEvictExcess:
-		d.evictsExcess = true
 		return keyspace.OK(), nil
 	case name == OpDeleteSessions:
 		return boolReply(d.deleteSessions()), nil

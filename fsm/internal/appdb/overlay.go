@@ -54,7 +54,6 @@ type txState struct {
 	err          error // rejects the whole transaction
 	entropy      *rand.ChaCha8
 	fillsCache   bool  // a command has stored a plain key unconditionally
-	evictsExcess bool  // OpEvictExcess has run
 	scriptTime   int64 // Unix microseconds that opTime has returned; 0 = it has not run
 
 	operationState

@@ -48,6 +48,8 @@ type memoryUse struct {
 	MemoryBytes
 	requested int64 // sum of the applications' MaxMemoryBytes, each capped at the budget for all applications
 	sharing   int64 // applications without MaxMemoryBytes
+
+	reclaimable int64 // 0 before Table.withReclaimable
 }
 
 func (t *Table) memoryUse() memoryUse {
@@ -91,15 +93,18 @@ func (t *Table) ReservedBytes(changed *session.Application) (bytes int64) {
 	return bytes
 }
 
-// quota returns the bytes that an application may hold: its share, capped at the part of the budget that other data
-// leaves free. 0 = no limit.
+// quota returns the bytes that an application may hold: its share, capped at the part of the budget that is free or can
+// be reclaimed. 0 = no limit.
 func (t *Table) quota(u memoryUse, a *Application) int64 {
 	budget := t.budget.Bytes()
 	if budget == 0 {
 		return a.settings.MaxMemoryBytes
 	}
-	share := u.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
-	return max(1, min(share, budget-u.Total+a.MemoryBytes()))
+	return max(1, min(t.shareOf(u, a), budget-u.Total+u.reclaimable+a.MemoryBytes()))
+}
+
+func (t *Table) shareOf(u memoryUse, a *Application) int64 {
+	return u.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
 }
 
 // share returns the part of pool, the budget of all applications, for one that requests maxBytes; 0 = an equal share.
@@ -143,6 +148,8 @@ type memoryGrowth struct {
 	plainKeys int64 // in the databases that clients can select
 	internal  int64 // in the others
 }
+
+func (g *memoryGrowth) total() int64 { return g.sessions + g.plainKeys + g.internal }
 
 func (g *memoryGrowth) addPlain(db int, bytes int64) {
 	if db < keyspace.Databases {
@@ -203,38 +210,55 @@ func newShortage(limit, used, growth int64) shortage {
 	return shortage{needed: min(excess, growth), wanted: min(excess, growth+maxExtraEviction)}
 }
 
-// reserveMemory evicts keys until the transaction fits into the application's memory quota. After an error it has
-// evicted nothing.
+// reserveMemory evicts keys until the transaction fits into the application's memory quota, and into the budget. After
+// an error it has evicted nothing.
 func (o *overlay) reserveMemory() error {
 	g := o.memoryGrowth()
-	growth := g.sessions + g.plainKeys + g.internal
+	growth := g.total()
 	if growth <= 0 {
 		return nil
 	}
-	quota := o.t.quota(o.t.memoryUse(), o.app)
+	use := o.t.memoryUse()
+	if o.t.quota(use, o.app) < o.t.shareOf(use, o.app) { // otherwise the visit of all applications is needless
+		use = o.t.withReclaimable(use)
+	}
+	own, err := o.planWithinQuota(o.t.quota(use, o.app), g)
+	if err != nil {
+		return err
+	}
+	others, err := o.planReclaim(use, growth-own.freedBytes())
+	if err != nil {
+		return err
+	}
+	own.carryOut()
+	others.carryOut()
+	return nil
+}
+
+// planWithinQuota selects the application's own keys that make room for g.
+func (o *overlay) planWithinQuota(quota int64, g memoryGrowth) (evictionPlans, error) {
 	if quota == 0 {
-		return nil
+		return nil, nil
 	}
 	plain := newShortage(o.plainKeyLimit(quota, g.plainKeys), o.app.plainKeyBytes(), g.plainKeys)
-	total := newShortage(g.totalLimit(quota), o.app.MemoryBytes(), growth)
+	total := newShortage(g.totalLimit(quota), o.app.MemoryBytes(), g.total())
 	if plain.wanted <= 0 && total.wanted <= 0 {
-		return nil
+		return nil, nil
 	}
-	p := o.newEvictionPlan()
+	p := o.newEvictionPlan(o.app)
 	p.addVolatileKeys(plain.wanted)
 	if p.keyBytes >= plain.needed {
 		p.addAnyKeys(total.wanted)
 	}
 	switch {
 	case p.needsMoreWork():
-		return ErrTooMuchWork
+		return nil, ErrTooMuchWork
 	case p.keyBytes < plain.needed:
-		return ErrPlainKeysOutOfMemory
+		return nil, ErrPlainKeysOutOfMemory
 	case p.freedBytes() < total.needed:
-		return ErrOutOfMemory
+		return nil, ErrOutOfMemory
 	}
-	p.carryOut()
-	return nil
+	return evictionPlans{p}, nil
 }
 
 // StoredKeys returns the number of keys of every kind, including internal ones and those that await removal.
@@ -257,12 +281,12 @@ func (a *Application) databaseUsage(db int) session.DatabaseUsage {
 
 // DescribeWithUsage is Application.Describe with Usage.
 func (t *Table) DescribeWithUsage(a *Application) session.Application {
-	return t.describe(t.memoryUse(), a)
+	return t.describe(t.withReclaimable(t.memoryUse()), a)
 }
 
 // DescribeAll returns DescribeWithUsage of all applications, in the order of their names.
 func (t *Table) DescribeAll() []session.Application {
-	use := t.memoryUse()
+	use := t.withReclaimable(t.memoryUse())
 	all := make([]session.Application, 0, t.Len())
 	for _, a := range t.sortedByName() {
 		all = append(all, t.describe(use, a))

@@ -52,7 +52,13 @@ func (t *Table) memoryUseWith(changed *session.Application) memoryUse {
 
 // neededQuota returns the quota of which the keys that the application cannot evict fill seven eighths. The last eighth
 // has the reserve of totalLimit, and room for new sessions. Beyond it, plainKeyLimit also rejects locks and counters.
+//
+// The plain keys of an application without session keys may be its sessions. They get the same room in plainKeyQuota,
+// which makes them two thirds of the quota.
 func (a *Application) neededQuota() int64 {
 	kept := a.MemoryBytes() - a.evictableBytes()
+	if a.sessions == 0 && !a.evictsVolatileKeys() {
+		return kept + kept/2
+	}
 	return kept + kept/7
 }

@@ -1,0 +1,55 @@
+package appdb
+
+// An application exceeds its share after that has shrunk. Its own writes then evict the excess. If it is idle, it keeps
+// the excess until another application needs that memory, whose write then reclaims it.
+//
+// Nothing is evicted without a write. A share can shrink for a moment, or by mistake, as when a node starts with too
+// little memory.
+
+// reclaimFactor times its growth is what a write reclaims from a state above the budget, which thus shrinks.
+const reclaimFactor = 2
+
+// evictableExcess returns the evictable bytes that an application holds beyond its share.
+func (t *Table) evictableExcess(use memoryUse, a *Application) int64 {
+	beyondShare := a.MemoryBytes() - t.shareOf(use, a)
+	if t.budget.Bytes() == 0 || beyondShare <= 0 {
+		return 0
+	}
+	return min(beyondShare, a.evictableBytes())
+}
+
+// withReclaimable returns use with the evictable excess of all applications.
+func (t *Table) withReclaimable(use memoryUse) memoryUse {
+	for _, a := range t.applications {
+		use.reclaimable += t.evictableExcess(use, a)
+	}
+	return use
+}
+
+// planReclaim selects the other applications' keys that make room within the budget. growth is what the transaction
+// adds after the evictions of its own application. The errors are ErrTooMuchWork and ErrOutOfMemory.
+func (o *overlay) planReclaim(use memoryUse, growth int64) (plans evictionPlans, _ error) {
+	overBudget := use.Total + growth - o.t.budget.Bytes()
+	if growth <= 0 || overBudget <= 0 || use.reclaimable == 0 {
+		return nil, nil
+	}
+	needed, wanted := min(overBudget, growth), min(overBudget, reclaimFactor*growth)
+	var freed int64
+	for _, a := range o.t.sortedByName() {
+		excess := o.t.evictableExcess(use, a)
+		if a == o.app || excess == 0 || freed >= wanted {
+			continue
+		}
+		p := o.newEvictionPlan(a)
+		p.addAnyKeys(min(excess, wanted-freed))
+		if p.needsMoreWork() {
+			return nil, ErrTooMuchWork
+		}
+		plans = append(plans, p)
+		freed += p.freedBytes()
+	}
+	if freed < needed {
+		return nil, ErrOutOfMemory
+	}
+	return plans, nil
+}
