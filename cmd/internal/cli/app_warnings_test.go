@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/internal/testutil"
-	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 )
 
@@ -14,11 +12,7 @@ func TestRestoreAndMigrate_WarnOfQuotasThatDoNotFit(t *testing.T) {
 	t.Parallel()
 	x, file := newTerminal(t), filepath.Join(t.TempDir(), "all.backup")
 	large, _ := startCluster(t, nil)
-	small, smallNode := startCluster(t, func(c *node.Config) { c.MemoryBytes = 256 << 20 })
-	testutil.Eventually(t, "a budget", func() bool {
-		status, err := smallNode.ClusterStatus(t.Context(), operator)
-		return err == nil && status.MemoryBudgetBytes > 0
-	})
+	small, _ := startClusterWithMemory(t, 256<<20)
 	x.must("app add shop --max-memory 64MiB" + socketOf(large))
 	x.must("backup " + file + socketOf(large))
 	for _, line := range []string{

@@ -105,16 +105,13 @@ func newMigrationEndpoint(name string) (*migrationEndpoint, error) {
 	return &migrationEndpoint{c, socket}, nil
 }
 
-// clusterID returns the cluster's ID, which also verifies that the server is reachable.
-func (s *migrationEndpoint) clusterID(ctx context.Context) (string, error) {
+// status is ClusterStatus with an explanation if the server is unreachable.
+func (s *migrationEndpoint) status(ctx context.Context) (session.ClusterStatus, error) {
 	status, err := s.ClusterStatus(ctx)
 	if unconnected, ok := errors.AsType[*net.OpError](err); ok {
-		return "", &session.Error{Code: session.CodeOf(err), Message: fmt.Sprintf(
+		return status, &session.Error{Code: session.CodeOf(err), Message: fmt.Sprintf(
 			"cannot reach the server with the socket %s (api.socket), which must run on this machine: %v",
 			s.socket, unconnected.Err)}
 	}
-	if err != nil {
-		return "", err
-	}
-	return status.ClusterID, nil
+	return status, err
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -79,14 +81,16 @@ func (m *migration) run(ctx context.Context) error {
 
 // checkPreconditions checks the preconditions of the migration without changing anything.
 func (m *migration) checkPreconditions(ctx context.Context) (status session.MigrationStatus, err error) {
-	source, err := m.from.clusterID(ctx)
+	source, err := m.from.status(ctx)
 	if err != nil {
 		return status, err
 	}
-	if m.target, err = m.to.clusterID(ctx); err != nil {
+	target, err := m.to.status(ctx)
+	if err != nil {
 		return status, err
 	}
-	if source == m.target {
+	m.target = target.ClusterID
+	if source.ClusterID == m.target {
 		return status, usageErrorf("migrate: --from and --to are servers of the same cluster")
 	}
 	if status, err = m.from.MigrationStatus(ctx); err != nil {
@@ -99,9 +103,23 @@ func (m *migration) checkPreconditions(ctx context.Context) (status session.Migr
 	case status.Phase == session.PhaseRestoring:
 		return status, errors.New("a migration or restore into the old cluster is in progress")
 	case status.Phase == session.PhaseOpen:
-		_, err = m.restore(ctx, session.MigrationCheck)
+		if err = checkBudget(source, target); err == nil {
+			_, err = m.restore(ctx, session.MigrationCheck)
+		}
 	}
 	return status, err
+}
+
+// checkBudget rejects a new cluster with a smaller budget that the data exceeds. It would evict sessions, and a rollback
+// would then copy that loss to the old one.
+func checkBudget(source, target session.ClusterStatus) error {
+	budget := target.MemoryBudgetBytes
+	if budget == 0 || budget >= source.MemoryBytes || budget >= source.MemoryBudgetBytes {
+		return nil
+	}
+	return session.Errorf(session.CodeOutOfMemory, "the data takes %s, but the new cluster's memory budget is %s; "+
+		"give its nodes more memory (limits.memory), or a larger disk or store",
+		humanize.IBytes(uint64(source.MemoryBytes)), humanize.IBytes(uint64(budget)))
 }
 
 func (m *migration) copyDataToTargetCluster(ctx context.Context) (err error) {

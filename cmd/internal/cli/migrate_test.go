@@ -13,7 +13,9 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -345,6 +347,36 @@ func (s *silentLeave) Migrate(
 		err = contract.ErrOutcomeUnknown()
 	}
 	return m, err
+}
+
+// startClusterWithMemory is startCluster for a node that has reported that much memory.
+func startClusterWithMemory(t *testing.T, bytes int64) (file string, n *node.Node) {
+	t.Helper()
+	file, n = startCluster(t, func(c *node.Config) { c.MemoryBytes = bytes })
+	testutil.Eventually(t, "a budget", func() bool {
+		status, err := n.ClusterStatus(t.Context(), operator)
+		return err == nil && status.MemoryBudgetBytes > 0
+	})
+	return file, n
+}
+
+func TestMigrate_RejectsTargetWithTooSmallBudget(t *testing.T) {
+	t.Parallel()
+	x := newTerminal(t)
+	large, largeNode := startClusterWithMemory(t, 1<<30)
+	small, _ := startClusterWithMemory(t, 16<<20)
+	shop, err := largeNode.CreateApplication(t.Context(), operator, session.Application{Name: "shop"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodetest.FillCache(t, largeNode, shop.Key, 2<<20)
+	const want = "the new cluster's memory budget is 1.0 MiB"
+	if _, got, code := x.run("migrate --from " + large + " --to " + small); code == 0 || !strings.Contains(got, want) {
+		t.Errorf("got exit code %d and %q, want a failure with %q", code, got, want)
+	}
+	if err := largeNode.Ready(false); err != nil {
+		t.Errorf("the old cluster: %v", err)
+	}
 }
 
 // Impossible migrations fail before the old cluster is closed, and the error says what to do.
