@@ -19,6 +19,16 @@ func (m *Machine) MinMemoryNode() NodeMemory {
 	return withReadLock(m, func(s *state) NodeMemory { return s.budget.Smallest() })
 }
 
+// MemoryReports returns the latest report of each node, the smallest first.
+func (m *Machine) MemoryReports() []NodeMemory {
+	return withReadLock(m, func(s *state) []NodeMemory { return s.budget.Reports() })
+}
+
+// NeedsMemoryReport reports whether a ReportMemory with these values would change the state.
+func (m *Machine) NeedsMemoryReport(n NodeMemory) bool {
+	return withReadLock(m, func(s *state) bool { return s.budget.IsOutdatedBy(n) })
+}
+
 // MemoryBytes returns the accounted bytes of the state. They are the same on all nodes at the same index.
 func (m *Machine) MemoryBytes() int64 {
 	return withReadLock(m, func(s *state) int64 { return s.applications.MemoryBytes().Total })

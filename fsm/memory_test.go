@@ -28,7 +28,8 @@ func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
 		mib, budgetMiB int64
 	}{
 		{"a", "", 1024, 672}, {"b", "", 16384, 672}, {"c", "", 256, 16}, {"c", "", 512, 224},
-		{"b", "a", 16384, 224}, {"b", "c", 16384, 13440},
+		{"c", "", 4096, 672}, // a is now the smallest
+		{"b", "c", 16384, 672}, {"b", "a", 16384, 13440},
 	} {
 		l.origin = step.node
 		l.must(reportMemory(step.mib<<20, step.departed))

@@ -1,8 +1,6 @@
 package node
 
 import (
-	"context"
-
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
@@ -11,15 +9,13 @@ import (
 // and free pages in its file, and the reserve that follows from such a log.
 const diskOverheadBytes = 512 << 20
 
-// reportCapacityLoop keeps the cluster's budget within this node's memory, and within its disk or its external store.
-func (n *Node) reportCapacityLoop(ctx context.Context) {
+// measureCapacity returns this node's memory, and the space on its disk or in its external store.
+func (n *Node) measureCapacity() fsm.NodeMemory {
 	storeBytes := n.usableDiskBytes
 	if n.config.Store != nil {
 		storeBytes = n.externalStoreBytes
 	}
-	n.Services.ReportMemoryLimitLoop(ctx, func() fsm.NodeMemory {
-		return fsm.NodeMemory{Node: n.NodeID(), Bytes: n.config.MemoryBytes, StoreBytes: storeBytes()}
-	})
+	return fsm.NodeMemory{Node: n.NodeID(), Bytes: n.config.MemoryBytes, StoreBytes: storeBytes()}
 }
 
 // externalStoreBytes returns the memory limit of the external store, or 0 if it has none.

@@ -16,15 +16,23 @@ type DeclaredAccount = admin.DeclaredAccount
 const declarePollInterval = 250 * time.Millisecond
 
 // applyDeclaredAccountsLoop applies Config.Accounts once the cluster serves requests, and again after each restore. It
-// runs until ctx is done.
+// retries the rejected ones when the memory budget has grown, as at the end of a rolling restart. It runs until ctx is
+// done.
 func (n *Node) applyDeclaredAccountsLoop(ctx context.Context) {
 	ticker := time.NewTicker(declarePollInterval)
 	defer ticker.Stop()
+	var triedBudgetBytes int64
 	for {
 		generation := n.fsm.RestoreGeneration()
-		if generation != n.declaredGeneration.Load() && n.Services.Ready(false) == nil {
-			if err := n.Services.ApplyDeclaredAccounts(ctx, n.config.Accounts); err == nil {
+		accounts := n.config.Accounts
+		if generation == n.declaredGeneration.Load() {
+			accounts = n.Services.RejectedAccounts()
+		}
+		isDue := generation != n.declaredGeneration.Load() || n.fsm.MinMemoryNode().BudgetBytes() > triedBudgetBytes
+		if isDue && len(accounts) > 0 && n.Services.Ready(false) == nil {
+			if budgetBytes, err := n.applyDeclaredAccounts(ctx, accounts); err == nil {
 				n.declaredGeneration.Store(generation)
+				triedBudgetBytes = budgetBytes
 			} else if ctx.Err() == nil {
 				n.logger.Warn("the declared accounts are not applied yet; retrying", slog.Any("error", err))
 			}
@@ -35,6 +43,16 @@ func (n *Node) applyDeclaredAccountsLoop(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// applyDeclaredAccounts first reports this node's memory, because a declared quota may fit only into the new budget. It
+// returns that budget.
+func (n *Node) applyDeclaredAccounts(ctx context.Context, accounts []DeclaredAccount) (budgetBytes int64, _ error) {
+	if n.config.MemoryBytes > 0 {
+		_ = n.Services.ReportMemoryLimit(ctx, n.measureCapacity()) // a failure must not keep the node unready
+	}
+	budgetBytes = n.fsm.MinMemoryNode().BudgetBytes()
+	return budgetBytes, n.Services.ApplyDeclaredAccounts(ctx, accounts)
 }
 
 // checkDeclaredAccountsApplied returns nil if clients can use the keys that this node declares.

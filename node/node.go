@@ -137,7 +137,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.relieveMemoryLoop(running) })
 	n.work.Go(func() { n.defragmentServicesLoop(running) })
 	if n.config.MemoryBytes > 0 {
-		n.work.Go(func() { n.reportCapacityLoop(running) })
+		n.work.Go(func() { n.Services.ReportMemoryLimitLoop(running, n.measureCapacity) })
 	}
 	if len(n.config.Accounts) > 0 {
 		n.work.Go(func() { n.applyDeclaredAccountsLoop(running) })

@@ -26,29 +26,27 @@ const (
 
 // SnapshotHeader is the first record: the counters of the state, and its small collections.
 type SnapshotHeader struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Index             uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	ClockMs           int64                  `protobuf:"varint,2,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`
-	FormatLevel       uint32                 `protobuf:"varint,3,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`
-	History           uint64                 `protobuf:"varint,4,opt,name=history,proto3" json:"history,omitempty"`
-	LastSeq           uint64                 `protobuf:"varint,5,opt,name=last_seq,json=lastSeq,proto3" json:"last_seq,omitempty"`
-	UserSerial        uint64                 `protobuf:"varint,6,opt,name=user_serial,json=userSerial,proto3" json:"user_serial,omitempty"`
-	PurgeTurn         uint64                 `protobuf:"varint,7,opt,name=purge_turn,json=purgeTurn,proto3" json:"purge_turn,omitempty"`
-	AttemptSerial     uint64                 `protobuf:"varint,8,opt,name=attempt_serial,json=attemptSerial,proto3" json:"attempt_serial,omitempty"`
-	Cluster           *BeginImport           `protobuf:"bytes,9,opt,name=cluster,proto3" json:"cluster,omitempty"`                                // without origin, restart and history
-	PolicyStates      []*PolicyState         `protobuf:"bytes,10,rep,name=policy_states,json=policyStates,proto3" json:"policy_states,omitempty"` // one for each policy of cluster, in the same order
-	Migration         *MigrationState        `protobuf:"bytes,11,opt,name=migration,proto3" json:"migration,omitempty"`
-	SealHolders       []*HoldSealKeys        `protobuf:"bytes,12,rep,name=seal_holders,json=sealHolders,proto3" json:"seal_holders,omitempty"`                // the least recent report first
-	ChallengeSecrets  []*PutChallengeSecret  `protobuf:"bytes,13,rep,name=challenge_secrets,json=challengeSecrets,proto3" json:"challenge_secrets,omitempty"` // by hour
-	Leases            []*StoredLease         `protobuf:"bytes,14,rep,name=leases,proto3" json:"leases,omitempty"`                                             // by name
-	Activity          []*ActivityStep        `protobuf:"bytes,15,rep,name=activity,proto3" json:"activity,omitempty"`                                         // up to the step that contains clock_ms
-	SmallestNode      string                 `protobuf:"bytes,16,opt,name=smallest_node,json=smallestNode,proto3" json:"smallest_node,omitempty"`             // see ReportMemory
-	SmallestNodeBytes int64                  `protobuf:"varint,17,opt,name=smallest_node_bytes,json=smallestNodeBytes,proto3" json:"smallest_node_bytes,omitempty"`
-	WallOffsetMs      int64                  `protobuf:"zigzag64,18,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`    // see Entry
-	StoreBytes        int64                  `protobuf:"varint,19,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"`              // as smallest_node has reported it
-	DeclaredKeyIds    []byte                 `protobuf:"bytes,30,opt,name=declared_key_ids,json=declaredKeyIds,proto3" json:"declared_key_ids,omitempty"` // session IDs of 16 bytes each, ascending; see DeclareKeys
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Index            uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	ClockMs          int64                  `protobuf:"varint,2,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`
+	FormatLevel      uint32                 `protobuf:"varint,3,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`
+	History          uint64                 `protobuf:"varint,4,opt,name=history,proto3" json:"history,omitempty"`
+	LastSeq          uint64                 `protobuf:"varint,5,opt,name=last_seq,json=lastSeq,proto3" json:"last_seq,omitempty"`
+	UserSerial       uint64                 `protobuf:"varint,6,opt,name=user_serial,json=userSerial,proto3" json:"user_serial,omitempty"`
+	PurgeTurn        uint64                 `protobuf:"varint,7,opt,name=purge_turn,json=purgeTurn,proto3" json:"purge_turn,omitempty"`
+	AttemptSerial    uint64                 `protobuf:"varint,8,opt,name=attempt_serial,json=attemptSerial,proto3" json:"attempt_serial,omitempty"`
+	Cluster          *BeginImport           `protobuf:"bytes,9,opt,name=cluster,proto3" json:"cluster,omitempty"`                                // without origin, restart and history
+	PolicyStates     []*PolicyState         `protobuf:"bytes,10,rep,name=policy_states,json=policyStates,proto3" json:"policy_states,omitempty"` // one for each policy of cluster, in the same order
+	Migration        *MigrationState        `protobuf:"bytes,11,opt,name=migration,proto3" json:"migration,omitempty"`
+	SealHolders      []*HoldSealKeys        `protobuf:"bytes,12,rep,name=seal_holders,json=sealHolders,proto3" json:"seal_holders,omitempty"`                // the least recent report first
+	ChallengeSecrets []*PutChallengeSecret  `protobuf:"bytes,13,rep,name=challenge_secrets,json=challengeSecrets,proto3" json:"challenge_secrets,omitempty"` // by hour
+	Leases           []*StoredLease         `protobuf:"bytes,14,rep,name=leases,proto3" json:"leases,omitempty"`                                             // by name
+	Activity         []*ActivityStep        `protobuf:"bytes,15,rep,name=activity,proto3" json:"activity,omitempty"`                                         // up to the step that contains clock_ms
+	MemoryReports    []*MemoryReport        `protobuf:"bytes,16,rep,name=memory_reports,json=memoryReports,proto3" json:"memory_reports,omitempty"`          // by budget, and then by node
+	WallOffsetMs     int64                  `protobuf:"zigzag64,18,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`        // see Entry
+	DeclaredKeyIds   []byte                 `protobuf:"bytes,30,opt,name=declared_key_ids,json=declaredKeyIds,proto3" json:"declared_key_ids,omitempty"`     // session IDs of 16 bytes each, ascending; see DeclareKeys
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SnapshotHeader) Reset() {
@@ -186,18 +184,11 @@ func (x *SnapshotHeader) GetActivity() []*ActivityStep {
 	return nil
 }
 
-func (x *SnapshotHeader) GetSmallestNode() string {
+func (x *SnapshotHeader) GetMemoryReports() []*MemoryReport {
 	if x != nil {
-		return x.SmallestNode
+		return x.MemoryReports
 	}
-	return ""
-}
-
-func (x *SnapshotHeader) GetSmallestNodeBytes() int64 {
-	if x != nil {
-		return x.SmallestNodeBytes
-	}
-	return 0
+	return nil
 }
 
 func (x *SnapshotHeader) GetWallOffsetMs() int64 {
@@ -207,18 +198,72 @@ func (x *SnapshotHeader) GetWallOffsetMs() int64 {
 	return 0
 }
 
-func (x *SnapshotHeader) GetStoreBytes() int64 {
-	if x != nil {
-		return x.StoreBytes
-	}
-	return 0
-}
-
 func (x *SnapshotHeader) GetDeclaredKeyIds() []byte {
 	if x != nil {
 		return x.DeclaredKeyIds
 	}
 	return nil
+}
+
+// MemoryReport is a node's latest ReportMemory.
+type MemoryReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	StoreBytes    int64                  `protobuf:"varint,3,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemoryReport) Reset() {
+	*x = MemoryReport{}
+	mi := &file_snapshot_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemoryReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemoryReport) ProtoMessage() {}
+
+func (x *MemoryReport) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemoryReport.ProtoReflect.Descriptor instead.
+func (*MemoryReport) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *MemoryReport) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *MemoryReport) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *MemoryReport) GetStoreBytes() int64 {
+	if x != nil {
+		return x.StoreBytes
+	}
+	return 0
 }
 
 // PolicyState is the effect of a policy's earlier settings on existing sessions.
@@ -235,7 +280,7 @@ type PolicyState struct {
 
 func (x *PolicyState) Reset() {
 	*x = PolicyState{}
-	mi := &file_snapshot_proto_msgTypes[1]
+	mi := &file_snapshot_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +292,7 @@ func (x *PolicyState) String() string {
 func (*PolicyState) ProtoMessage() {}
 
 func (x *PolicyState) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[1]
+	mi := &file_snapshot_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +305,7 @@ func (x *PolicyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyState.ProtoReflect.Descriptor instead.
 func (*PolicyState) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{1}
+	return file_snapshot_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PolicyState) GetRevisions() *StoredRevisions {
@@ -310,7 +355,7 @@ type Lapse struct {
 
 func (x *Lapse) Reset() {
 	*x = Lapse{}
-	mi := &file_snapshot_proto_msgTypes[2]
+	mi := &file_snapshot_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -322,7 +367,7 @@ func (x *Lapse) String() string {
 func (*Lapse) ProtoMessage() {}
 
 func (x *Lapse) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[2]
+	mi := &file_snapshot_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -335,7 +380,7 @@ func (x *Lapse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lapse.ProtoReflect.Descriptor instead.
 func (*Lapse) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{2}
+	return file_snapshot_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Lapse) GetUntilMs() int64 {
@@ -368,7 +413,7 @@ type MigrationState struct {
 
 func (x *MigrationState) Reset() {
 	*x = MigrationState{}
-	mi := &file_snapshot_proto_msgTypes[3]
+	mi := &file_snapshot_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +425,7 @@ func (x *MigrationState) String() string {
 func (*MigrationState) ProtoMessage() {}
 
 func (x *MigrationState) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[3]
+	mi := &file_snapshot_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +438,7 @@ func (x *MigrationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationState.ProtoReflect.Descriptor instead.
 func (*MigrationState) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{3}
+	return file_snapshot_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MigrationState) GetPhase() uint32 {
@@ -458,7 +503,7 @@ type StoredLease struct {
 
 func (x *StoredLease) Reset() {
 	*x = StoredLease{}
-	mi := &file_snapshot_proto_msgTypes[4]
+	mi := &file_snapshot_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +515,7 @@ func (x *StoredLease) String() string {
 func (*StoredLease) ProtoMessage() {}
 
 func (x *StoredLease) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[4]
+	mi := &file_snapshot_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +528,7 @@ func (x *StoredLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLease.ProtoReflect.Descriptor instead.
 func (*StoredLease) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{4}
+	return file_snapshot_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StoredLease) GetName() string {
@@ -527,7 +572,7 @@ type ActivityStep struct {
 
 func (x *ActivityStep) Reset() {
 	*x = ActivityStep{}
-	mi := &file_snapshot_proto_msgTypes[5]
+	mi := &file_snapshot_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +584,7 @@ func (x *ActivityStep) String() string {
 func (*ActivityStep) ProtoMessage() {}
 
 func (x *ActivityStep) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[5]
+	mi := &file_snapshot_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +597,7 @@ func (x *ActivityStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityStep.ProtoReflect.Descriptor instead.
 func (*ActivityStep) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{5}
+	return file_snapshot_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ActivityStep) GetLogins() uint32 {
@@ -595,7 +640,7 @@ type StagedChunk struct {
 
 func (x *StagedChunk) Reset() {
 	*x = StagedChunk{}
-	mi := &file_snapshot_proto_msgTypes[6]
+	mi := &file_snapshot_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +652,7 @@ func (x *StagedChunk) String() string {
 func (*StagedChunk) ProtoMessage() {}
 
 func (x *StagedChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[6]
+	mi := &file_snapshot_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +665,7 @@ func (x *StagedChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedChunk.ProtoReflect.Descriptor instead.
 func (*StagedChunk) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{6}
+	return file_snapshot_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StagedChunk) GetNode() string {
@@ -661,7 +706,7 @@ type SnapshotUser struct {
 
 func (x *SnapshotUser) Reset() {
 	*x = SnapshotUser{}
-	mi := &file_snapshot_proto_msgTypes[7]
+	mi := &file_snapshot_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +718,7 @@ func (x *SnapshotUser) String() string {
 func (*SnapshotUser) ProtoMessage() {}
 
 func (x *SnapshotUser) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[7]
+	mi := &file_snapshot_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +731,7 @@ func (x *SnapshotUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotUser.ProtoReflect.Descriptor instead.
 func (*SnapshotUser) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{7}
+	return file_snapshot_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotUser) GetUser() *StoredUser {
@@ -755,7 +800,7 @@ type SnapshotSession struct {
 
 func (x *SnapshotSession) Reset() {
 	*x = SnapshotSession{}
-	mi := &file_snapshot_proto_msgTypes[8]
+	mi := &file_snapshot_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +812,7 @@ func (x *SnapshotSession) String() string {
 func (*SnapshotSession) ProtoMessage() {}
 
 func (x *SnapshotSession) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[8]
+	mi := &file_snapshot_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,7 +825,7 @@ func (x *SnapshotSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSession.ProtoReflect.Descriptor instead.
 func (*SnapshotSession) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{8}
+	return file_snapshot_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SnapshotSession) GetSession() *StoredSession {
@@ -812,7 +857,7 @@ type ExpiringRecord struct {
 
 func (x *ExpiringRecord) Reset() {
 	*x = ExpiringRecord{}
-	mi := &file_snapshot_proto_msgTypes[9]
+	mi := &file_snapshot_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +869,7 @@ func (x *ExpiringRecord) String() string {
 func (*ExpiringRecord) ProtoMessage() {}
 
 func (x *ExpiringRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[9]
+	mi := &file_snapshot_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +882,7 @@ func (x *ExpiringRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiringRecord.ProtoReflect.Descriptor instead.
 func (*ExpiringRecord) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{9}
+	return file_snapshot_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExpiringRecord) GetKey() []byte {
@@ -872,7 +917,7 @@ var File_snapshot_proto protoreflect.FileDescriptor
 
 const file_snapshot_proto_rawDesc = "" +
 	"\n" +
-	"\x0esnapshot.proto\x12\x11hydrastore.fsm.v1\x1a\tfsm.proto\"\x93\a\n" +
+	"\x0esnapshot.proto\x12\x11hydrastore.fsm.v1\x1a\tfsm.proto\"\xe5\x06\n" +
 	"\x0eSnapshotHeader\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\x12!\n" +
@@ -891,13 +936,15 @@ const file_snapshot_proto_rawDesc = "" +
 	"\fseal_holders\x18\f \x03(\v2\x1f.hydrastore.fsm.v1.HoldSealKeysR\vsealHolders\x12R\n" +
 	"\x11challenge_secrets\x18\r \x03(\v2%.hydrastore.fsm.v1.PutChallengeSecretR\x10challengeSecrets\x126\n" +
 	"\x06leases\x18\x0e \x03(\v2\x1e.hydrastore.fsm.v1.StoredLeaseR\x06leases\x12;\n" +
-	"\bactivity\x18\x0f \x03(\v2\x1f.hydrastore.fsm.v1.ActivityStepR\bactivity\x12#\n" +
-	"\rsmallest_node\x18\x10 \x01(\tR\fsmallestNode\x12.\n" +
-	"\x13smallest_node_bytes\x18\x11 \x01(\x03R\x11smallestNodeBytes\x12$\n" +
-	"\x0ewall_offset_ms\x18\x12 \x01(\x12R\fwallOffsetMs\x12\x1f\n" +
-	"\vstore_bytes\x18\x13 \x01(\x03R\n" +
-	"storeBytes\x12(\n" +
-	"\x10declared_key_ids\x18\x1e \x01(\fR\x0edeclaredKeyIds\"\xfb\x01\n" +
+	"\bactivity\x18\x0f \x03(\v2\x1f.hydrastore.fsm.v1.ActivityStepR\bactivity\x12F\n" +
+	"\x0ememory_reports\x18\x10 \x03(\v2\x1f.hydrastore.fsm.v1.MemoryReportR\rmemoryReports\x12$\n" +
+	"\x0ewall_offset_ms\x18\x12 \x01(\x12R\fwallOffsetMs\x12(\n" +
+	"\x10declared_key_ids\x18\x1e \x01(\fR\x0edeclaredKeyIds\"Y\n" +
+	"\fMemoryReport\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x1f\n" +
+	"\vstore_bytes\x18\x03 \x01(\x03R\n" +
+	"storeBytes\"\xfb\x01\n" +
 	"\vPolicyState\x12@\n" +
 	"\trevisions\x18\x01 \x01(\v2\".hydrastore.fsm.v1.StoredRevisionsR\trevisions\x12,\n" +
 	"\x04idle\x18\x02 \x01(\v2\x18.hydrastore.fsm.v1.LapseR\x04idle\x128\n" +
@@ -965,45 +1012,47 @@ func file_snapshot_proto_rawDescGZIP() []byte {
 	return file_snapshot_proto_rawDescData
 }
 
-var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_snapshot_proto_goTypes = []any{
 	(*SnapshotHeader)(nil),     // 0: hydrastore.fsm.v1.SnapshotHeader
-	(*PolicyState)(nil),        // 1: hydrastore.fsm.v1.PolicyState
-	(*Lapse)(nil),              // 2: hydrastore.fsm.v1.Lapse
-	(*MigrationState)(nil),     // 3: hydrastore.fsm.v1.MigrationState
-	(*StoredLease)(nil),        // 4: hydrastore.fsm.v1.StoredLease
-	(*ActivityStep)(nil),       // 5: hydrastore.fsm.v1.ActivityStep
-	(*StagedChunk)(nil),        // 6: hydrastore.fsm.v1.StagedChunk
-	(*SnapshotUser)(nil),       // 7: hydrastore.fsm.v1.SnapshotUser
-	(*SnapshotSession)(nil),    // 8: hydrastore.fsm.v1.SnapshotSession
-	(*ExpiringRecord)(nil),     // 9: hydrastore.fsm.v1.ExpiringRecord
-	(*BeginImport)(nil),        // 10: hydrastore.fsm.v1.BeginImport
-	(*HoldSealKeys)(nil),       // 11: hydrastore.fsm.v1.HoldSealKeys
-	(*PutChallengeSecret)(nil), // 12: hydrastore.fsm.v1.PutChallengeSecret
-	(*StoredRevisions)(nil),    // 13: hydrastore.fsm.v1.StoredRevisions
-	(*Chunk)(nil),              // 14: hydrastore.fsm.v1.Chunk
-	(*StoredUser)(nil),         // 15: hydrastore.fsm.v1.StoredUser
-	(*StoredSession)(nil),      // 16: hydrastore.fsm.v1.StoredSession
+	(*MemoryReport)(nil),       // 1: hydrastore.fsm.v1.MemoryReport
+	(*PolicyState)(nil),        // 2: hydrastore.fsm.v1.PolicyState
+	(*Lapse)(nil),              // 3: hydrastore.fsm.v1.Lapse
+	(*MigrationState)(nil),     // 4: hydrastore.fsm.v1.MigrationState
+	(*StoredLease)(nil),        // 5: hydrastore.fsm.v1.StoredLease
+	(*ActivityStep)(nil),       // 6: hydrastore.fsm.v1.ActivityStep
+	(*StagedChunk)(nil),        // 7: hydrastore.fsm.v1.StagedChunk
+	(*SnapshotUser)(nil),       // 8: hydrastore.fsm.v1.SnapshotUser
+	(*SnapshotSession)(nil),    // 9: hydrastore.fsm.v1.SnapshotSession
+	(*ExpiringRecord)(nil),     // 10: hydrastore.fsm.v1.ExpiringRecord
+	(*BeginImport)(nil),        // 11: hydrastore.fsm.v1.BeginImport
+	(*HoldSealKeys)(nil),       // 12: hydrastore.fsm.v1.HoldSealKeys
+	(*PutChallengeSecret)(nil), // 13: hydrastore.fsm.v1.PutChallengeSecret
+	(*StoredRevisions)(nil),    // 14: hydrastore.fsm.v1.StoredRevisions
+	(*Chunk)(nil),              // 15: hydrastore.fsm.v1.Chunk
+	(*StoredUser)(nil),         // 16: hydrastore.fsm.v1.StoredUser
+	(*StoredSession)(nil),      // 17: hydrastore.fsm.v1.StoredSession
 }
 var file_snapshot_proto_depIdxs = []int32{
-	10, // 0: hydrastore.fsm.v1.SnapshotHeader.cluster:type_name -> hydrastore.fsm.v1.BeginImport
-	1,  // 1: hydrastore.fsm.v1.SnapshotHeader.policy_states:type_name -> hydrastore.fsm.v1.PolicyState
-	3,  // 2: hydrastore.fsm.v1.SnapshotHeader.migration:type_name -> hydrastore.fsm.v1.MigrationState
-	11, // 3: hydrastore.fsm.v1.SnapshotHeader.seal_holders:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	12, // 4: hydrastore.fsm.v1.SnapshotHeader.challenge_secrets:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	4,  // 5: hydrastore.fsm.v1.SnapshotHeader.leases:type_name -> hydrastore.fsm.v1.StoredLease
-	5,  // 6: hydrastore.fsm.v1.SnapshotHeader.activity:type_name -> hydrastore.fsm.v1.ActivityStep
-	13, // 7: hydrastore.fsm.v1.PolicyState.revisions:type_name -> hydrastore.fsm.v1.StoredRevisions
-	2,  // 8: hydrastore.fsm.v1.PolicyState.idle:type_name -> hydrastore.fsm.v1.Lapse
-	2,  // 9: hydrastore.fsm.v1.PolicyState.inactivity:type_name -> hydrastore.fsm.v1.Lapse
-	14, // 10: hydrastore.fsm.v1.StagedChunk.chunk:type_name -> hydrastore.fsm.v1.Chunk
-	15, // 11: hydrastore.fsm.v1.SnapshotUser.user:type_name -> hydrastore.fsm.v1.StoredUser
-	16, // 12: hydrastore.fsm.v1.SnapshotSession.session:type_name -> hydrastore.fsm.v1.StoredSession
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	11, // 0: hydrastore.fsm.v1.SnapshotHeader.cluster:type_name -> hydrastore.fsm.v1.BeginImport
+	2,  // 1: hydrastore.fsm.v1.SnapshotHeader.policy_states:type_name -> hydrastore.fsm.v1.PolicyState
+	4,  // 2: hydrastore.fsm.v1.SnapshotHeader.migration:type_name -> hydrastore.fsm.v1.MigrationState
+	12, // 3: hydrastore.fsm.v1.SnapshotHeader.seal_holders:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	13, // 4: hydrastore.fsm.v1.SnapshotHeader.challenge_secrets:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	5,  // 5: hydrastore.fsm.v1.SnapshotHeader.leases:type_name -> hydrastore.fsm.v1.StoredLease
+	6,  // 6: hydrastore.fsm.v1.SnapshotHeader.activity:type_name -> hydrastore.fsm.v1.ActivityStep
+	1,  // 7: hydrastore.fsm.v1.SnapshotHeader.memory_reports:type_name -> hydrastore.fsm.v1.MemoryReport
+	14, // 8: hydrastore.fsm.v1.PolicyState.revisions:type_name -> hydrastore.fsm.v1.StoredRevisions
+	3,  // 9: hydrastore.fsm.v1.PolicyState.idle:type_name -> hydrastore.fsm.v1.Lapse
+	3,  // 10: hydrastore.fsm.v1.PolicyState.inactivity:type_name -> hydrastore.fsm.v1.Lapse
+	15, // 11: hydrastore.fsm.v1.StagedChunk.chunk:type_name -> hydrastore.fsm.v1.Chunk
+	16, // 12: hydrastore.fsm.v1.SnapshotUser.user:type_name -> hydrastore.fsm.v1.StoredUser
+	17, // 13: hydrastore.fsm.v1.SnapshotSession.session:type_name -> hydrastore.fsm.v1.StoredSession
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_snapshot_proto_init() }
@@ -1018,7 +1067,7 @@ func file_snapshot_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshot_proto_rawDesc), len(file_snapshot_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

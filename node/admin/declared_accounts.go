@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync/atomic"
+	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -27,7 +27,8 @@ type Declarer struct {
 	policies     []session.Policy
 	logger       *slog.Logger
 
-	rejected atomic.Int64 // accounts, in the latest complete ApplyDeclaredAccounts
+	mu       sync.Mutex
+	rejected []DeclaredAccount // in the latest complete ApplyDeclaredAccounts
 }
 
 // Users is what a Declarer needs of package accounts.
@@ -68,7 +69,7 @@ func (a DeclaredAccount) usesPolicy(name string) bool {
 // writes nothing if the cluster already matches, and all nodes may call it at once. It returns an error only if a retry
 // can succeed. An account that the cluster rejects is logged and skipped, so that it cannot stop the node from serving.
 func (d *Declarer) ApplyDeclaredAccounts(ctx context.Context, accounts []DeclaredAccount) error {
-	var rejected int64
+	var rejected []DeclaredAccount
 	queue := d.existingApplicationsFirst(accounts)
 	for i := 0; i < len(queue); i++ {
 		a, isFirstAttempt := queue[i], i < len(accounts)
@@ -79,13 +80,22 @@ func (d *Declarer) ApplyDeclaredAccounts(ctx context.Context, accounts []Declare
 		case isFirstAttempt && session.CodeOf(err) == session.CodeOutOfMemory:
 			queue = append(queue, a) // a later account can lower the quota that is in its way
 		default:
-			rejected++
+			rejected = append(rejected, a)
 			d.logger.Error("a declared account is rejected; correct it and restart the node",
 				slog.String("account", a.Name), slog.Any("error", err))
 		}
 	}
-	d.rejected.Store(rejected)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rejected = rejected
 	return nil
+}
+
+// RejectedAccounts returns the accounts that the latest successful ApplyDeclaredAccounts has skipped.
+func (d *Declarer) RejectedAccounts() []DeclaredAccount {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.rejected)
 }
 
 // existingApplicationsFirst returns a reordered copy. The new settings of an application decide how much memory it can
@@ -113,7 +123,7 @@ func isTransient(err error) bool {
 func (d *Declarer) collect(out metric.SampleWriter) {
 	out.Gauge("declared_accounts_rejected",
 		"Accounts in this node's configuration that the cluster rejected at the node's start or after a restore.",
-		float64(d.rejected.Load()))
+		float64(len(d.RejectedAccounts())))
 }
 
 func (d *Declarer) apply(ctx context.Context, a DeclaredAccount) error {

@@ -24,28 +24,26 @@ type MemoryReporter struct {
 
 const (
 	memoryPollInterval = 250 * time.Millisecond
-	// departureDelay is how long the node with the least memory still limits the cluster's memory budget after it leaves
-	// the member list. With an external store, a node leaves that list whenever it restarts.
+	// departureDelay is how long a node still limits the cluster's memory budget after it leaves the member list. With an
+	// external store, a node leaves that list whenever it restarts.
 	departureDelay = time.Minute
 )
 
 // ReportMemoryLimitLoop keeps the cluster's memory budget within the limits of this node and its store, which measure
-// returns, until ctx is done. It writes to the log only if the budget or the node with the least memory changes.
+// returns, until ctx is done. It writes to the log only if these limits have changed, or a node has left.
 func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, measure func() fsm.NodeMemory) {
 	ticker := time.NewTicker(memoryPollInterval)
 	defer ticker.Stop()
-	lastSeen := r.monotonic()
+	var missingSince map[string]time.Duration
 	for {
-		smallest, departed := r.fsm.MinMemoryNode(), ""
-		if slices.ContainsFunc(r.cluster.Members(), func(m session.Member) bool { return m.ID == smallest.Node }) {
-			lastSeen = r.monotonic()
-		} else if r.monotonic()-lastSeen >= departureDelay {
-			departed = smallest.Node
+		missingSince = r.findMissingNodes(missingSince)
+		departed := ""
+		for node, since := range missingSince {
+			if r.monotonic()-since >= departureDelay {
+				departed = node
+			}
 		}
-		self := measure()
-		if r.log.ID() != "" && self.BecomesMinMemoryNode(smallest, departed) {
-			r.submit(ctx, self, departed)
-		}
+		_ = r.report(ctx, measure(), departed) // the next poll retries
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -54,18 +52,67 @@ func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, measure func
 	}
 }
 
-// submit ignores errors: the next poll retries.
-func (r *MemoryReporter) submit(ctx context.Context, self fsm.NodeMemory, departed string) {
+// findMissingNodes returns the nodes that have a report but are not members, each with the time since when that holds.
+// previous is the result of the last call.
+func (r *MemoryReporter) findMissingNodes(previous map[string]time.Duration) map[string]time.Duration {
+	missingSince, members := map[string]time.Duration{}, r.cluster.Members()
+	for _, report := range r.fsm.MemoryReports() {
+		if slices.ContainsFunc(members, func(m session.Member) bool { return m.ID == report.Node }) {
+			continue
+		}
+		since, wasMissing := previous[report.Node]
+		if !wasMissing {
+			since = r.monotonic()
+		}
+		missingSince[report.Node] = since
+	}
+	return missingSince
+}
+
+// ReportMemoryLimit returns once the cluster's budget takes these limits of this node into account. Errors: those of a
+// write.
+func (r *MemoryReporter) ReportMemoryLimit(ctx context.Context, self fsm.NodeMemory) error {
+	return r.report(ctx, self, "")
+}
+
+// report also removes the report of the node departed, unless that is "".
+func (r *MemoryReporter) report(ctx context.Context, self fsm.NodeMemory, departed string) error {
+	isNeeded := func() bool {
+		isDeparted := func(n fsm.NodeMemory) bool { return n.Node == departed && n.Node != self.Node }
+		return r.fsm.NeedsMemoryReport(self) || slices.ContainsFunc(r.fsm.MemoryReports(), isDeparted)
+	}
+	if r.log.ID() == "" || !isNeeded() {
+		return nil
+	}
 	ctx, cancel := r.core.WithTimeout(ctx)
 	defer cancel()
-	if _, _, err := r.log.ConfirmRead(ctx); err != nil || !self.BecomesMinMemoryNode(r.fsm.MinMemoryNode(), departed) {
-		return
+	if _, _, err := r.log.ConfirmRead(ctx); err != nil || !isNeeded() {
+		return err
 	}
-	_, _, err := r.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
+	before := r.fsm.MinMemoryNode().BudgetBytes()
+	_, index, err := r.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
 		ReportMemory: &fsmpb.ReportMemory{Bytes: self.Bytes, StoreBytes: self.StoreBytes, Departed: departed},
 	}})
-	if err == nil && r.fsm.MinMemoryNode() == self {
-		r.logger.Info("this node determines the cluster's budget", slog.Int64("memory_bytes", self.Bytes),
-			slog.Int64("store_bytes", self.StoreBytes), slog.Int64("budget_bytes", self.BudgetBytes()))
+	if err != nil {
+		return err
 	}
+	if r.log.WaitApplied(ctx, index) == nil {
+		r.logBudgetChange(self, before)
+	}
+	return nil
+}
+
+// logBudgetChange logs the new budget if this node's report determines it.
+func (r *MemoryReporter) logBudgetChange(self fsm.NodeMemory, previousBytes int64) {
+	if r.fsm.MinMemoryNode() != self || self.BudgetBytes() == previousBytes {
+		return
+	}
+	logger := r.logger.With(slog.Int64("memory_bytes", self.Bytes), slog.Int64("store_bytes", self.StoreBytes),
+		slog.Int64("budget_bytes", self.BudgetBytes()))
+	if used := r.fsm.MemoryBytes(); used > self.BudgetBytes() {
+		logger.Warn("this node limits the cluster's budget to less than its data, so writes evict keys or fail; "+
+			self.Advice(), slog.Int64("used_bytes", used))
+		return
+	}
+	logger.Info("this node determines the cluster's budget")
 }

@@ -45,6 +45,36 @@ func TestBudget_FollowsTheSmallestMember(t *testing.T) {
 	})
 }
 
+// The store limits the budget to 16 MiB, of which the shop's cache leaves too little for the declared blog.
+func TestBudget_GrowthAdmitsRejectedDeclaration(t *testing.T) {
+	t.Parallel()
+	clock := newClock()
+	store := memory.New(clock.Wall)
+	store.SetLimit(128 << 20)
+	start := func(accounts ...node.DeclaredAccount) *node.Node {
+		n := startNode(t, clock, func(c *node.Config) { c.Store, c.MemoryBytes, c.Accounts = store, 1<<30, accounts })
+		ready(t, clock, n)
+		return n
+	}
+	first := start()
+	shop, err := first.CreateApplication(t.Context(), byOperator, session.Application{Name: "shop"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodetest.FillCache(t, first, shop.Key, 7<<20)
+	second := start(node.DeclaredAccount{Name: "blog", Role: session.RoleService, Application: &session.Application{
+		Name: "blog", Policy: contract.PresetApplication, Eviction: session.EvictAnonymous,
+	}})
+	if got := second.RejectedAccounts(); len(got) != 1 {
+		t.Fatalf("got the rejected accounts %v, want the blog", got)
+	}
+	store.SetLimit(1 << 30)
+	testutil.Eventually(t, "the blog", func() bool {
+		_, _, err := first.GetApplication(t.Context(), byOperator, "blog")
+		return err == nil && len(second.RejectedAccounts()) == 0
+	})
+}
+
 func TestBudget_FollowsTheStore(t *testing.T) {
 	t.Parallel()
 	clock := newClock()

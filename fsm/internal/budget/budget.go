@@ -6,6 +6,7 @@ package budget
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
@@ -45,6 +46,9 @@ const (
 	bytesPerRecord = 704
 
 	maxNodeMemory = 1 << 50 // sums over all applications cannot overflow
+
+	// maxReports is far above the size of a cluster. A larger one keeps those of its smallest nodes.
+	maxReports = 256
 )
 
 // NodeMemory is the memory that a node has reported. The zero value stands for no report.
@@ -65,11 +69,9 @@ func (n NodeMemory) BudgetBytes() int64 {
 	return min(ofNode, max(1, n.StoreBytes/storePart))
 }
 
-// BecomesMinMemoryNode reports whether n should replace smallest as the node with the least memory, which sets the
-// cluster's budget. departed is a node that has left the cluster, or "".
-func (n NodeMemory) BecomesMinMemoryNode(smallest NodeMemory, departed string) bool {
-	isObsolete := smallest.Node == "" || smallest.Node == n.Node || smallest.Node == departed
-	return n != smallest && (isObsolete || n.BudgetBytes() < smallest.BudgetBytes())
+// compare orders reports by their budget, and then by their node.
+func (n NodeMemory) compare(other NodeMemory) int {
+	return cmp.Or(cmp.Compare(n.BudgetBytes(), other.BudgetBytes()), cmp.Compare(n.Node, other.Node))
 }
 
 func (n NodeMemory) validate() *session.Error {
@@ -88,20 +90,42 @@ func (n NodeMemory) Advice() string {
 	return "give the smallest node more memory (limits.memory)"
 }
 
-// Table holds the report of the node with the least memory.
+// Table holds the latest report of each node. The smallest alone would not do: when that node gets more memory, the
+// budget would be too large until the next smallest one has noticed.
 type Table struct {
-	env      *table.Env
-	smallest NodeMemory
+	env     *table.Env
+	reports []NodeMemory // ascending; at most maxReports
 }
 
 // New returns a table without a report.
 func New(env *table.Env) *Table { return &Table{env: env} }
 
+// Reports returns a copy of the reports, the smallest first.
+func (t *Table) Reports() []NodeMemory { return slices.Clone(t.reports) }
+
 // Smallest returns the report that determines the budget.
-func (t *Table) Smallest() NodeMemory { return t.smallest }
+func (t *Table) Smallest() NodeMemory {
+	if len(t.reports) == 0 {
+		return NodeMemory{}
+	}
+	return t.reports[0]
+}
+
+// IsOutdatedBy reports whether a node's report would change the table.
+func (t *Table) IsOutdatedBy(n NodeMemory) bool {
+	return !slices.Equal(t.reports, t.reportsWith(n, ""))
+}
+
+// reportsWith returns the reports after that of n, without that of the node departed.
+func (t *Table) reportsWith(n NodeMemory, departed string) []NodeMemory {
+	reports := slices.DeleteFunc(t.Reports(), func(r NodeMemory) bool { return r.Node == n.Node || r.Node == departed })
+	reports = append(reports, n)
+	slices.SortFunc(reports, NodeMemory.compare)
+	return reports[:min(len(reports), maxReports)]
+}
 
 // Bytes returns the budget for the whole state; 0 = no limit, because no node has reported its memory.
-func (t *Table) Bytes() int64 { return t.smallest.BudgetBytes() }
+func (t *Table) Bytes() int64 { return t.Smallest().BudgetBytes() }
 
 // ApplicationBytes returns the part of the budget that applications divide among themselves.
 func (t *Table) ApplicationBytes() int64 { return t.Bytes() - t.MinUsersBytes() }
@@ -135,25 +159,26 @@ func (t *Table) reportMemory(c *fsmpb.ReportMemory) *session.Error {
 	if err := reported.validate(); err != nil {
 		return err
 	}
-	if reported.BecomesMinMemoryNode(t.smallest, c.Departed) {
-		t.smallest = reported
-	}
+	t.reports = t.reportsWith(reported, c.Departed)
 	return nil
 }
 
 // Freeze implements table.Table.
 func (t *Table) Freeze(h *fsmpb.SnapshotHeader) []table.Section {
-	h.SmallestNode = t.smallest.Node
-	h.SmallestNodeBytes = t.smallest.Bytes
-	h.StoreBytes = t.smallest.StoreBytes
+	for _, r := range t.reports {
+		h.MemoryReports = append(h.MemoryReports, &fsmpb.MemoryReport{Node: r.Node, Bytes: r.Bytes, StoreBytes: r.StoreBytes})
+	}
 	return nil
 }
 
 // Restore implements table.Table.
 func (t *Table) Restore(h *fsmpb.SnapshotHeader) (table.Decoders, *session.Error) {
-	t.smallest = NodeMemory{Node: h.SmallestNode, Bytes: h.SmallestNodeBytes, StoreBytes: h.StoreBytes}
-	if t.smallest == (NodeMemory{}) {
-		return nil, nil
+	for _, r := range h.MemoryReports {
+		reported := NodeMemory{Node: r.Node, Bytes: r.Bytes, StoreBytes: r.StoreBytes}
+		if err := reported.validate(); err != nil {
+			return nil, check.Within("memory_reports", err)
+		}
+		t.reports = t.reportsWith(reported, "")
 	}
-	return nil, check.Within("smallest_node", t.smallest.validate())
+	return nil, nil
 }
