@@ -193,7 +193,8 @@ func TestQuota_LeavesRoomForSessionsInPlainKeys(t *testing.T) {
 		for n := 1; a.usage().MemoryBytes < bytes; n++ {
 			a.done(cacheEntry(n, strings.Repeat("x", 10_000)))
 		}
-		if blog := putApplication(application("blog", 1)); isRejected {
+		blog := putApplication(application("blog", 1))
+		if isRejected {
 			a.wantField(blog, session.CodeOutOfMemory, "max_memory_bytes")
 		} else {
 			a.must(blog)
