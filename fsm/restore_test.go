@@ -341,7 +341,7 @@ func forgeHeaders(t *testing.T, data []byte) []forgery {
 		"challenge_secrets.hour_ms":        func(h *header) { h.ChallengeSecrets[0].HourMs++ },
 		"leases.node":                      func(h *header) { h.Leases = []*fsmpb.StoredLease{{Name: "backup"}} },
 		"activity.removals":                func(h *header) { h.Activity[0].Removals = nil },
-		"memory_reports.bytes":             func(h *header) { h.MemoryReports = []*fsmpb.MemoryReport{{Node: "a", Bytes: -1}} },
+		"memory_reports.bytes":             func(h *header) { h.MemoryReports = []*fsmpb.MemoryReport{{Node: "a"}} },
 		"declared_key_ids":                 func(h *header) { h.DeclaredKeyIds = []byte("short") },
 	} {
 		all = append(all, forgery{block.Header, field, forge(t, data, block.Header, change)})

@@ -110,8 +110,8 @@ func (m *migration) checkPreconditions(ctx context.Context) (status session.Migr
 	return status, err
 }
 
-// checkBudget rejects a new cluster with a smaller budget that the data exceeds. It would evict sessions, and a rollback
-// would then copy that loss to the old one.
+// checkBudget rejects a new cluster with a smaller budget that the data exceeds. It would evict sessions, and a
+// rollback would then copy that loss to the old one.
 func checkBudget(source, target session.ClusterStatus) error {
 	budget := target.MemoryBudgetBytes
 	if budget == 0 || budget >= source.MemoryBytes || budget >= source.MemoryBudgetBytes {
