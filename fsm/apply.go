@@ -43,7 +43,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	elapsed := time.Duration(max(0, e.ClockMs-s.ClockMS)) * time.Millisecond
 	m.boundRetention(elapsed)
 	m.beginEntry(index, e)
-	m.compact()
+	compactionWork := m.compact(elapsed)
 	out := &ApplyResult{Index: index, ClockMS: s.ClockMS, WallOffset: s.WallOffset}
 	removals := m.removeEnded(cmp.Or(int(e.MaxRemovals), m.removalsPerEntry))
 	s.evictionBudget = newEvictionBudget(removals.backlog, m.removalsPerEntry)
@@ -58,7 +58,8 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	m.beginPauses(s.effects.paused)
 	m.packRecords()
 	m.measureHeapGaps(out.Work)
-	out.Work += m.defragment(out.Work, elapsed)
+	m.compactionLimit = compactionLimit(out.Work, len(data))
+	out.Work += m.defragment(out.Work, elapsed) + compactionWork
 	return out, nil
 }
 

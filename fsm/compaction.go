@@ -1,6 +1,11 @@
 package fsm
 
-import "github.com/hydrastore/hydrastore/fsm/internal/mem"
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
 
 // Quotas count live blobs, but the arena's memory also includes the free cells between them. Without compaction, a
 // deployment that changes the size of every session would nearly double it. References never leave the process, so each
@@ -15,6 +20,15 @@ const (
 	visitsPerLock     = 64
 	// bytesPerReclaim of new memory pay for one mem.Arena.Reclaim: a million blobs take 4 MiB.
 	bytesPerReclaim = 16 << 10
+
+	// visitWork is the work for one record, and movedBytesPerWork of its blobs take one more unit.
+	visitWork         keyspace.Work = 100
+	movedBytesPerWork               = 4
+	// A pass may do compactionFactor times the work of the previous entry, in which each byte counts as entryByteWork, but
+	// at most maxCompactionWork.
+	compactionFactor                = 16
+	entryByteWork     keyspace.Work = 4
+	maxCompactionWork keyspace.Work = 20_000_000
 )
 
 // compaction is the progress of a pass over all sessions and users.
@@ -26,29 +40,38 @@ type compaction struct {
 	residueBytes int64
 	// footprintBytes is state.footprintBytes after the previous entry's part; 0 = that entry had nothing to do.
 	footprintBytes int64
+	// owedVisits is by how much the pass lags behind the growth of the memory.
+	owedVisits int64
 }
 
-// compact does the part of a compaction that the previous entry has to pay for: a pass ends once the entries during it
-// have taken as much new memory as starts the next. An entry's size is no measure of that, because a short command can
-// store megabytes. It pauses while a snapshot runs, which would retain every moved blob.
-func (m *Machine) compact() {
+// compactionLimit returns the work that a pass may do after an entry with this work and size. A short command can make
+// the state grow by megabytes, and a pass over millions of sessions takes most of a second.
+func compactionLimit(entryWork keyspace.Work, entryBytes int) keyspace.Work {
+	return min(compactionFactor*(entryWork+entryByteWork*keyspace.Work(entryBytes)), maxCompactionWork)
+}
+
+// compact does the part of a compaction that the previous entry has to pay for, and returns its work. A pass should end
+// once the entries during it have taken as much new memory as starts the next. If Machine.compactionLimit prevents that,
+// it catches up in a part of the elapsed time. It pauses while a snapshot runs, which would retain every moved blob.
+func (m *Machine) compact(elapsed time.Duration) keyspace.Work {
 	s := stateOf(m)
 	c := &s.compaction
 	if s.SnapshotGen != 0 {
 		s.arena.EndCompaction()
 		*c = compaction{residueBytes: c.residueBytes}
-		return
+		return 0
 	}
 	var grownBytes int64
 	if c.footprintBytes != 0 {
 		grownBytes = max(0, s.footprintBytes()-c.footprintBytes)
 	}
 	m.reclaimBlobs(grownBytes)
-	m.advanceCompaction(grownBytes)
+	work := m.advanceCompaction(grownBytes, elapsed)
 	c.footprintBytes = 0
 	if c.running || s.arena.HasDeferredBlobs() {
 		c.footprintBytes = s.footprintBytes()
 	}
+	return work
 }
 
 // footprintBytes returns a number that grows by the memory that the state takes. It differs between replicas.
@@ -64,22 +87,59 @@ func (m *Machine) reclaimBlobs(grownBytes int64) {
 	}
 }
 
-func (m *Machine) advanceCompaction(grownBytes int64) {
+func (m *Machine) advanceCompaction(grownBytes int64, elapsed time.Duration) keyspace.Work {
 	s := stateOf(m)
 	c := &s.compaction
 	thresholdBytes := minFragmentedBytes + s.arena.Bytes/fragmentedPart
 	if !c.running && !s.beginCompaction(thresholdBytes) {
-		return
+		return 0
 	}
 	slots := int64(s.sessions.recs.Len) + int64(s.users.recs.Len)
-	for visits := minVisitsPerEntry + slots*grownBytes/thresholdBytes; visits > 0 && c.running; {
-		m.applyLock.do(func() {
-			for range visitsPerLock {
-				s.compactNextRecord()
-			}
-		})
-		visits -= visitsPerLock
+	_, minWork := m.visitRecords(minVisitsPerEntry, maxCompactionWork)
+	unpaid, entryWork := m.visitRecords(slots*grownBytes/thresholdBytes, m.compactionLimit)
+	owed, lagWork := m.visitRecords(c.owedVisits+unpaid, backlogWork(elapsed))
+	c.owedVisits = owed
+	return minWork + entryWork + lagWork
+}
+
+// visitRecords makes that many visits unless it reaches limit. It returns those that the pass still needs.
+func (m *Machine) visitRecords(visits int64, limit keyspace.Work) (left int64, work keyspace.Work) {
+	c := &stateOf(m).compaction
+	for ; visits > 0 && c.running; visits -= visitsPerLock {
+		if work >= limit {
+			return visits, work
+		}
+		work += m.compactRecords()
 	}
+	return 0, work
+}
+
+// compactRecords visits the next visitsPerLock records.
+func (m *Machine) compactRecords() keyspace.Work {
+	s := stateOf(m)
+	movedBefore := s.arena.RelocatedBytes()
+	m.applyLock.do(func() {
+		for range visitsPerLock {
+			s.compactNextRecord()
+		}
+	})
+	return visitsPerLock*visitWork + keyspace.Work((s.arena.RelocatedBytes()-movedBefore)/movedBytesPerWork)
+}
+
+// findCompactionBacklog is findDefragBacklog for a pass that lags. Its cause is the application that has grown most.
+func (s *state) findCompactionBacklog(heapExcessBytes int64) *defragBacklog {
+	if s.compaction.owedVisits == 0 {
+		return nil
+	}
+	gapBytes := s.arena.FragmentedBytes()
+	if gapBytes+heapExcessBytes <= s.maxExcessGapBytes() {
+		return nil
+	}
+	application, grownBytes := s.applications.MostGrownBytes()
+	if grownBytes < gapBytes/minFreedPart {
+		return &defragBacklog{}
+	}
+	return &defragBacklog{application: application}
 }
 
 // beginCompaction starts a pass if that would release more than thresholdBytes, and reports whether it did.
@@ -90,6 +150,7 @@ func (s *state) beginCompaction(thresholdBytes int64) bool {
 		return false
 	}
 	s.compaction = compaction{running: true}
+	s.applications.ResetGrownBytes()
 	return true
 }
 

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -134,6 +137,58 @@ func TestCompaction_ReleasesDeletedSessionsBeforeTheirMemoryIsUsedAgain(t *testi
 				t.Errorf("the heap has %d unused bytes", unused)
 			}
 		})
+	}
+}
+
+// copyAfterDeletions deletes 46 MB of sessions, and then stores 12 MB with a command that does almost no work. That is
+// enough to end a pass. It returns the work of the next entry.
+func (a *shop) copyAfterDeletions() keyspace.Work {
+	for range 12 {
+		a.done(operation("rpush", "list", strings.Repeat("x", 1e6)))
+	}
+	a.thinOut(numbersFrom(tinySessions, largeSessions))
+	a.doAll("copy list copy")
+	return a.apply().Work
+}
+
+func TestCompaction_CheapGrowthIsPaidForOverTime(t *testing.T) {
+	t.Parallel()
+	const maxWork = keyspace.Work(1_000_000) // a whole pass has 7,000,000
+	a := newShopWithLargeSessions(t)
+	work := a.copyAfterDeletions()
+	if fragmented := a.m.Stats().FragmentedBytes; work == 0 || work > maxWork || fragmented < 30<<20 {
+		t.Errorf("after the copy: got the work %d and %d fragmented bytes, want a small part of a pass", work, fragmented)
+	}
+	for range 10 {
+		a.clock += 4
+		if work := a.apply().Work; work > keyspace.WorkOf(time.Millisecond)+maxWork {
+			t.Errorf("after 4 ms: got the work %d, want a quarter of that time", work)
+		}
+	}
+	if got := a.m.Stats().FragmentedBytes; got > 4<<20 {
+		t.Errorf("after 40 ms: got %d fragmented bytes", got)
+	}
+}
+
+func TestCompaction_LaggingPassNamesItsCauseOnlyOnFullNode(t *testing.T) {
+	t.Parallel()
+	for spareBytes, want := range map[int64]string{1 << 20: "shop", 200 << 20: ""} {
+		h := newFakeHeap(t, 16<<30)
+		h.fill(sessionsOfUsers(1), tinySessions)
+		h.applyEach(sessionsOfUsers(16_000), numbersFrom(tinySessions, largeSessions))
+		h.copyAfterDeletions()
+		report := reportMemory(16<<30, "")
+		report.GetReportMemory().StoreBytes = 8 * (h.m.MemoryBytes() + spareBytes)
+		h.must(report)
+		h.measure(0)
+		if got := h.m.FragmentingApplication(); got != want {
+			t.Errorf("with %d spare bytes: got the cause %q, want %q", spareBytes, got, want)
+		}
+		h.clock += 100
+		h.apply()
+		if h.m.IsDefragBehind() {
+			t.Errorf("with %d spare bytes: the pass is still behind after 100 ms", spareBytes)
+		}
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 const DefragInterval = 100 * time.Millisecond
 
 const (
-	// backlogTimePart of the replicated clock's time is for a pass while IsDefragBehind.
+	// backlogTimePart of the replicated clock's time is for a pass that lags.
 	backlogTimePart = 4
 	// minDefragWork completes a pass even if little is written.
 	minDefragWork keyspace.Work = 250_000
@@ -37,7 +37,7 @@ func (m *Machine) defragment(entryWork keyspace.Work, elapsed time.Duration) (wo
 	}
 	limit := max(entryWork, minDefragWork)
 	if m.IsDefragBehind() {
-		limit = max(limit, keyspace.WorkOf(min(elapsed, DefragInterval)/backlogTimePart))
+		limit = max(limit, backlogWork(elapsed))
 	}
 	for work < limit && s.isDefragRunning() {
 		m.applyLock.do(func() { work += s.defrag(min(limit-work, workPerLock)) })
@@ -46,6 +46,11 @@ func (m *Machine) defragment(entryWork keyspace.Work, elapsed time.Duration) (wo
 		s.applications.HalveFreedBytes()
 	}
 	return work
+}
+
+// backlogWork returns the share of a lagging pass in the time since the previous entry.
+func backlogWork(elapsed time.Duration) keyspace.Work {
+	return keyspace.WorkOf(min(elapsed, DefragInterval) / backlogTimePart)
 }
 
 func (s *state) beginDefrag() {

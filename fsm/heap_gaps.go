@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -33,8 +34,8 @@ type defragBacklog struct {
 	application string // the cause; "" = none has freed enough
 }
 
-// IsDefragBehind reports whether the gaps in this node's heap take more memory than the budget has left. Only Apply
-// closes them, so the caller should then append an entry every DefragInterval. It takes no lock.
+// IsDefragBehind reports whether the gaps in this node's heap or arena take more memory than the budget has left. Only
+// Apply closes them, so the caller should then append an entry every DefragInterval. It takes no lock.
 func (m *Machine) IsDefragBehind() bool { return m.defragBacklog.Load() != nil }
 
 // FragmentingApplication returns the application that is the cause of IsDefragBehind, or "". The node must not send its
@@ -80,7 +81,11 @@ func (m *Machine) measureHeapGaps(entryWork keyspace.Work) {
 		s.applications.HalveFreedBytes()
 	}
 	m.heapGaps = gaps
-	m.defragBacklog.Store(s.findDefragBacklog(gaps.excessBytes))
+	backlog := s.findDefragBacklog(gaps.excessBytes)
+	if backlog == nil || backlog.application == "" {
+		backlog = cmp.Or(s.findCompactionBacklog(gaps.excessBytes), backlog)
+	}
+	m.defragBacklog.Store(backlog)
 }
 
 func (s *state) heapGapThresholdBytes() int64 { return minHeapGapBytes + s.budget.Bytes()/heapGapPart }

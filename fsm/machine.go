@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -70,6 +71,7 @@ type Machine struct {
 	heapBytes        func() int64 // may be nil
 	gcCycles         func() uint64
 	heapGaps         heapGaps
+	compactionLimit  keyspace.Work                   // for the growth in the previous entry
 	defragBacklog    atomic.Pointer[defragBacklog]   // nil = none
 	overrun          atomic.Pointer[snapshotOverrun] // nil = none
 	pauses           pauses

@@ -81,6 +81,7 @@ type Application struct {
 	heldSessionBytes                           int64 // see Session.heldBytes
 
 	freedBytes int64 // see MostFreedBytes
+	grownBytes int64 // see MostGrownBytes
 }
 
 // Settings returns the current settings.

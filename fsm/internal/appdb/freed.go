@@ -25,6 +25,24 @@ func (t *Table) HalveFreedBytes() {
 	}
 }
 
+// MostGrownBytes returns the application whose transactions have added most memory since ResetGrownBytes; "" if none
+// has. Like the counts of freed bytes, these differ between replicas.
+func (t *Table) MostGrownBytes() (application string, bytes int64) {
+	for name, a := range t.applications {
+		if a.grownBytes > bytes {
+			application, bytes = name, a.grownBytes
+		}
+	}
+	return application, bytes
+}
+
+// ResetGrownBytes restarts the counts of MostGrownBytes.
+func (t *Table) ResetGrownBytes() {
+	for _, a := range t.applications {
+		a.grownBytes = 0
+	}
+}
+
 // bytesFreedByPut returns the memory that replacing old, which may be nil, with it frees. countFreedElements adds the
 // overwritten elements of a collection.
 func bytesFreedByPut(old, it *kvstore.Item) int64 {

@@ -232,6 +232,7 @@ func (o *overlay) reserveMemory() error {
 	}
 	own.carryOut()
 	others.carryOut()
+	o.app.grownBytes += growth
 	return nil
 }
 

@@ -58,6 +58,7 @@ type Arena struct {
 	deferred  []*deferredFrees // freed while a snapshot ran, oldest first
 
 	allocatedBytes int64 // of slabs and large blobs; see UnusedBytes
+	relocatedBytes int64 // see RelocatedBytes
 
 	// A running snapshot must not delay the reuse of blobs created after it started. Otherwise a slow backup would retain
 	// everything that clients write meanwhile.

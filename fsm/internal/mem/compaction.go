@@ -46,10 +46,15 @@ func (a *Arena) Relocate(ref *Ref) bool {
 	if slab := old.index() / cellsPerSlab(old.class()); !a.classes[old.class()].slots.isEvacuating(slab) {
 		return false
 	}
-	*ref = a.Put(a.Get(old))
+	blob := a.Get(old)
+	*ref = a.Put(blob)
+	a.relocatedBytes += int64(len(blob))
 	a.Free(old)
 	return true
 }
+
+// RelocatedBytes returns the total length of the blobs that Relocate has moved.
+func (a *Arena) RelocatedBytes() int64 { return a.relocatedBytes }
 
 // EndCompaction ends or abandons a compaction. It returns the size of the chosen slabs that still hold a blob.
 func (a *Arena) EndCompaction() (keptBytes int64) {
