@@ -126,7 +126,7 @@ func (m *Machine) compactRecords() keyspace.Work {
 	return visitsPerLock*visitWork + keyspace.Work((s.arena.RelocatedBytes()-movedBefore)/movedBytesPerWork)
 }
 
-// findCompactionBacklog is findDefragBacklog for a pass that lags. Its cause is the application that has grown most.
+// findCompactionBacklog is findDefragBacklog for a pass that lags. Its cause is the application that has allocated most.
 func (s *state) findCompactionBacklog(heapExcessBytes int64) *defragBacklog {
 	if s.compaction.owedVisits == 0 {
 		return nil
@@ -135,8 +135,8 @@ func (s *state) findCompactionBacklog(heapExcessBytes int64) *defragBacklog {
 	if gapBytes+heapExcessBytes <= s.maxExcessGapBytes() {
 		return nil
 	}
-	application, grownBytes := s.applications.MostGrownBytes()
-	if grownBytes < gapBytes/minFreedPart {
+	application, allocatedBytes := s.applications.MostAllocatedBytes()
+	if allocatedBytes < gapBytes/minFreedPart {
 		return &defragBacklog{}
 	}
 	return &defragBacklog{application: application}
@@ -150,7 +150,7 @@ func (s *state) beginCompaction(thresholdBytes int64) bool {
 		return false
 	}
 	s.compaction = compaction{running: true}
-	s.applications.ResetGrownBytes()
+	s.applications.ResetAllocatedBytes()
 	return true
 }
 

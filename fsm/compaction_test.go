@@ -192,6 +192,20 @@ func TestCompaction_LaggingPassNamesItsCauseOnlyOnFullNode(t *testing.T) {
 	}
 }
 
+// Sessions that shrink leave gaps although their application does not grow.
+func TestMostAllocatedBytes_CountsSessionsThatChangeTheirSize(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.fill(sessionsOfUsers(16_000), 10)
+	for _, step := range []struct{ valueBytes, minBytes, maxBytes int64 }{{15_999, 0, 0}, {8000, 80_000, 100_000}} {
+		_, before := a.m.MostAllocatedBytes()
+		a.fill(sessionsOfUsers(int(step.valueBytes)), 10)
+		if _, after := a.m.MostAllocatedBytes(); after-before < step.minBytes || after-before > step.maxBytes {
+			t.Errorf("%+v: got %d more bytes", step, after-before)
+		}
+	}
+}
+
 // A snapshot suspends compaction, so the quota that a deletion has freed is not free memory.
 func TestSnapshot_IsCanceledWhenNewDataAndFragmentationTakeTheFreeMemory(t *testing.T) {
 	t.Parallel()

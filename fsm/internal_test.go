@@ -101,3 +101,8 @@ const (
 
 // IsAppKeyCached reports whether AppSettingsByKey would take no lock.
 func (m *Machine) IsAppKeyCached(key session.KeyHash) bool { return m.appKeys.get(key) != nil }
+
+// MostAllocatedBytes is appdb.Table.MostAllocatedBytes.
+func (m *Machine) MostAllocatedBytes() (application string, bytes int64) {
+	return stateOf(m).applications.MostAllocatedBytes()
+}

@@ -80,8 +80,8 @@ type Application struct {
 	sessionBytes                               int64 // see Session.size
 	heldSessionBytes                           int64 // see Session.heldBytes
 
-	freedBytes int64 // see MostFreedBytes
-	grownBytes int64 // see MostGrownBytes
+	freedBytes     int64 // see MostFreedBytes
+	allocatedBytes int64 // see MostAllocatedBytes
 }
 
 // Settings returns the current settings.

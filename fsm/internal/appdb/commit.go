@@ -29,9 +29,11 @@ func (o *overlay) commit() error {
 			k.continues.kept = true
 		}
 	}
-	if err := o.reserveMemory(); err != nil {
+	growth := o.memoryGrowth()
+	if err := o.reserveMemory(growth); err != nil {
 		return err
 	}
+	o.app.allocatedBytes += growth.allocated
 	for db, flushed := range o.flushed {
 		if flushed {
 			o.t.clearPlainKeys(o.app, db)

@@ -25,21 +25,21 @@ func (t *Table) HalveFreedBytes() {
 	}
 }
 
-// MostGrownBytes returns the application whose transactions have added most memory since ResetGrownBytes; "" if none
-// has. Like the counts of freed bytes, these differ between replicas.
-func (t *Table) MostGrownBytes() (application string, bytes int64) {
+// MostAllocatedBytes returns the application whose writes have taken most new memory since ResetAllocatedBytes; "" if
+// none has. Like the counts of freed bytes, these differ between replicas.
+func (t *Table) MostAllocatedBytes() (application string, bytes int64) {
 	for name, a := range t.applications {
-		if a.grownBytes > bytes {
-			application, bytes = name, a.grownBytes
+		if a.allocatedBytes > bytes {
+			application, bytes = name, a.allocatedBytes
 		}
 	}
 	return application, bytes
 }
 
-// ResetGrownBytes restarts the counts of MostGrownBytes.
-func (t *Table) ResetGrownBytes() {
+// ResetAllocatedBytes restarts the counts of MostAllocatedBytes.
+func (t *Table) ResetAllocatedBytes() {
 	for _, a := range t.applications {
-		a.grownBytes = 0
+		a.allocatedBytes = 0
 	}
 }
 

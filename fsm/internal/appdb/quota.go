@@ -147,6 +147,8 @@ type memoryGrowth struct {
 	sessions  int64
 	plainKeys int64 // in the databases that clients can select
 	internal  int64 // in the others
+
+	allocated int64 // estimates the new memory that it takes, whatever it frees; see Table.MostAllocatedBytes
 }
 
 func (g *memoryGrowth) total() int64 { return g.sessions + g.plainKeys + g.internal }
@@ -173,18 +175,8 @@ func (g *memoryGrowth) totalLimit(quota int64) int64 {
 
 func (o *overlay) memoryGrowth() (g memoryGrowth) {
 	for _, k := range o.keys {
-		switch {
-		case !k.dirty:
-			continue
-		case k.Value != nil && k.isSession:
-			g.sessions += sessionSize(len(k.name), cmp.Or(k.owner, o.app.anonymousOwner), k.stored)
-		case k.Value != nil:
-			g.addPlain(k.db, (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size())
-		}
-		if k.session != nil {
-			g.sessions -= k.session.size
-		} else if !o.flushed[k.db] {
-			g.addPlain(k.db, -k.item.Size())
+		if k.dirty {
+			o.addGrowthOf(k, &g)
 		}
 	}
 	for db, flushed := range o.flushed {
@@ -193,6 +185,30 @@ func (o *overlay) memoryGrowth() (g memoryGrowth) {
 		}
 	}
 	return g
+}
+
+func (o *overlay) addGrowthOf(k *txKey, g *memoryGrowth) {
+	var oldBytes, newBytes int64
+	if k.session != nil {
+		oldBytes = k.session.size
+		g.sessions -= oldBytes
+	} else if !o.flushed[k.db] {
+		oldBytes = k.item.Size()
+		g.addPlain(k.db, -oldBytes)
+	}
+	switch {
+	case k.Value == nil:
+	case k.isSession:
+		newBytes = sessionSize(len(k.name), cmp.Or(k.owner, o.app.anonymousOwner), k.stored)
+		g.sessions += newBytes
+		if newBytes != oldBytes { // otherwise the new value fills the gap of the old one
+			g.allocated += newBytes
+		}
+	default:
+		newBytes = (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size()
+		g.addPlain(k.db, newBytes)
+		g.allocated += max(0, newBytes-oldBytes)
+	}
 }
 
 // shortage is the bytes by which a transaction would exceed a limit. One that was exceeded before, as after the quota
@@ -212,8 +228,7 @@ func newShortage(limit, used, growth int64) shortage {
 
 // reserveMemory evicts keys until the transaction fits into the application's memory quota, and into the budget. After
 // an error it has evicted nothing.
-func (o *overlay) reserveMemory() error {
-	g := o.memoryGrowth()
+func (o *overlay) reserveMemory(g memoryGrowth) error {
 	growth := g.total()
 	if growth <= 0 {
 		return nil
@@ -232,7 +247,6 @@ func (o *overlay) reserveMemory() error {
 	}
 	own.carryOut()
 	others.carryOut()
-	o.app.grownBytes += growth
 	return nil
 }
 
