@@ -21,6 +21,7 @@ const (
 
 	ErrFlushTooLarge        = appdb.ErrFlushTooLarge
 	ErrOldGeneration        = appdb.ErrOldGeneration
+	ErrReclaiming           = appdb.ErrReclaiming
 	ErrTooMuchWork          = appdb.ErrTooMuchWork
 	ErrOutOfMemory          = appdb.ErrOutOfMemory
 	ErrPlainKeysOutOfMemory = appdb.ErrPlainKeysOutOfMemory

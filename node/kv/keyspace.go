@@ -37,7 +37,7 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction
 	}
 	ctx, cancel := batching.WithRequestTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
-	outcomes := c.execRetryingOnProfileChange(ctx, pipeline)
+	outcomes := c.execWithRetries(ctx, pipeline)
 	c.updateOwners(ctx, outcomes)
 	results := make([]contract.TransactionResult, len(outcomes))
 	for i, out := range outcomes {
@@ -58,28 +58,31 @@ func failedOutcomes(err error, n int) []fsm.TxOutcome {
 	return slices.Repeat([]fsm.TxOutcome{{TransactionResult: contract.TransactionResult{Err: err}}}, n)
 }
 
-// execRetryingOnProfileChange repeats exec while the application's profile changes.
-func (c *connKeyspace) execRetryingOnProfileChange(
-	ctx context.Context, pipeline []contract.Transaction,
-) []fsm.TxOutcome {
+// execWithRetries repeats exec while the application's profile changes, or the memory for a write is reclaimed.
+func (c *connKeyspace) execWithRetries(ctx context.Context, pipeline []contract.Transaction) []fsm.TxOutcome {
 	for {
 		outcomes := c.exec(ctx, pipeline)
-		outdated := slices.IndexFunc(outcomes, func(o fsm.TxOutcome) bool { return errors.Is(o.Err, fsm.ErrOldGeneration) })
+		firstRetry := slices.IndexFunc(outcomes, needsRetry)
 		switch detected, ok := errors.AsType[frameworkDetectedError](outcomes[0].Err); {
 		case ok:
 			if err := c.service.submitFrameworkClassification(ctx, detected.settings, detected.framework); err != nil {
 				return failedOutcomes(err, 1)
 			}
-		case outdated < 0 || ctx.Err() != nil:
+		case firstRetry < 0 || ctx.Err() != nil:
 			return outcomes
-		case outdated > 0: // all later ones have the same generation
-			return outcomes[:outdated]
+		case firstRetry > 0:
+			return outcomes[:firstRetry]
 		}
 		// A follower can learn a command's result before it has applied the change, and would repeat the same command.
 		if err := c.service.core.CatchUp(ctx); err != nil {
 			return failedOutcomes(err, 1)
 		}
 	}
+}
+
+// needsRetry reports whether a transaction has had no effect, and neither have the later ones of its batch.
+func needsRetry(o fsm.TxOutcome) bool {
+	return errors.Is(o.Err, fsm.ErrOldGeneration) || errors.Is(o.Err, fsm.ErrReclaiming)
 }
 
 func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction) []fsm.TxOutcome {

@@ -200,7 +200,7 @@ func (s *Service) submitReclassificationBatch(
 			switch rejection := keyspace.Error(out.Error); {
 			case rejection == fsm.ErrOldGeneration:
 				return rejection
-			case rejection == fsm.ErrOutOfMemory || rejection == fsm.ErrPlainKeysOutOfMemory:
+			case rejection == fsm.ErrOutOfMemory || rejection == fsm.ErrPlainKeysOutOfMemory || rejection == fsm.ErrReclaiming:
 				*incomplete = rejection
 			case rejection == "" && out.Replies[0].Int == 0:
 				*incomplete = errors.New("a key was modified meanwhile")

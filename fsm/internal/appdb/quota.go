@@ -227,7 +227,7 @@ func newShortage(limit, used, growth int64) shortage {
 }
 
 // reserveMemory evicts keys until the transaction fits into the application's memory quota, and into the budget. After
-// an error it has evicted nothing.
+// an error other than ErrReclaiming it has evicted nothing.
 func (o *overlay) reserveMemory(g memoryGrowth) error {
 	growth := g.total()
 	if growth <= 0 {
@@ -242,11 +242,11 @@ func (o *overlay) reserveMemory(g memoryGrowth) error {
 		return err
 	}
 	others, err := o.planReclaim(use, growth-own.freedBytes())
+	others.carryOut()
 	if err != nil {
 		return err
 	}
 	own.carryOut()
-	others.carryOut()
 	return nil
 }
 

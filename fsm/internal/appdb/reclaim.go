@@ -1,5 +1,7 @@
 package appdb
 
+import "github.com/hydrastore/hydrastore/internal/keyspace"
+
 // An application exceeds its share after that has shrunk. Its own writes then evict the excess. If it is idle, it keeps
 // the excess until another application needs that memory, whose write then reclaims it.
 //
@@ -8,6 +10,10 @@ package appdb
 
 // reclaimFactor times its growth is what a write reclaims from a state above the budget, which thus shrinks.
 const reclaimFactor = 2
+
+// ErrReclaiming rejects a transaction that needs more memory of other applications than one entry may evict. That part
+// is evicted, so the node should submit the transaction again. It is the last of its command that has run.
+const ErrReclaiming keyspace.Error = "TRYAGAIN the memory for this write is still being reclaimed"
 
 // evictableExcess returns the evictable bytes that an application holds beyond its share.
 func (t *Table) evictableExcess(use memoryUse, a *Application) int64 {
@@ -27,7 +33,8 @@ func (t *Table) withReclaimable(use memoryUse) memoryUse {
 }
 
 // planReclaim selects the other applications' keys that make room within the budget. growth is what the transaction
-// adds after the evictions of its own application. The errors are ErrTooMuchWork and ErrOutOfMemory.
+// adds after the evictions of its own application. The errors are ErrTooMuchWork, ErrOutOfMemory, and ErrReclaiming,
+// which comes with the plans.
 func (o *overlay) planReclaim(use memoryUse, growth int64) (plans evictionPlans, _ error) {
 	overBudget := use.Total + growth - o.t.budget.Bytes()
 	if growth <= 0 || overBudget <= 0 || use.reclaimable == 0 {
@@ -48,8 +55,11 @@ func (o *overlay) planReclaim(use memoryUse, growth int64) (plans evictionPlans,
 		plans = append(plans, p)
 		freed += p.freedBytes()
 	}
-	if freed < needed {
-		return nil, ErrOutOfMemory
+	switch {
+	case freed >= needed:
+		return plans, nil
+	case freed > 0 && o.evictionWork > maxEvictionWork:
+		return plans, ErrReclaiming
 	}
-	return plans, nil
+	return nil, ErrOutOfMemory
 }
