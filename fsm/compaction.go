@@ -20,13 +20,16 @@ const (
 	visitsPerLock     = 64
 	// bytesPerReclaim of new memory pay for one mem.Arena.Reclaim: a million blobs take 4 MiB.
 	bytesPerReclaim = 16 << 10
+)
 
-	// visitWork is the work for one record, and movedBytesPerWork of its blobs take one more unit.
-	visitWork         keyspace.Work = 100
-	movedBytesPerWork               = 4
-	// A pass may do compactionFactor times the work of the previous entry, in which each byte counts as entryByteWork, but
-	// at most maxCompactionWork.
-	compactionFactor                = 16
+// The work of a pass. The costs are estimates: a visit misses the cache once or twice, and a move is a copy.
+const (
+	visitWork keyspace.Work = 100 // for one record
+	// movedBytesPerWork of a record's blobs take one more unit.
+	movedBytesPerWork int64 = 4
+
+	// See compactionLimit.
+	compactionFactor  keyspace.Work = 16
 	entryByteWork     keyspace.Work = 4
 	maxCompactionWork keyspace.Work = 20_000_000
 )
@@ -51,8 +54,8 @@ func compactionLimit(entryWork keyspace.Work, entryBytes int) keyspace.Work {
 }
 
 // compact does the part of a compaction that the previous entry has to pay for, and returns its work. A pass should end
-// once the entries during it have taken as much new memory as starts the next. If Machine.compactionLimit prevents that,
-// it catches up in a part of the elapsed time. It pauses while a snapshot runs, which would retain every moved blob.
+// once the entries during it have taken as much new memory as starts the next. If compactionLimit prevents that, it
+// catches up in a part of the elapsed time. It pauses while a snapshot runs, which would retain every moved blob.
 func (m *Machine) compact(elapsed time.Duration) keyspace.Work {
 	s := stateOf(m)
 	c := &s.compaction
@@ -126,7 +129,7 @@ func (m *Machine) compactRecords() keyspace.Work {
 	return visitsPerLock*visitWork + keyspace.Work((s.arena.RelocatedBytes()-movedBefore)/movedBytesPerWork)
 }
 
-// findCompactionBacklog is findDefragBacklog for a pass that lags. Its cause is the application that has allocated most.
+// findCompactionBacklog is findDefragBacklog for a pass that lags. It names the application that has allocated most.
 func (s *state) findCompactionBacklog(heapExcessBytes int64) *defragBacklog {
 	if s.compaction.owedVisits == 0 {
 		return nil

@@ -110,9 +110,9 @@ func (t *Table) Find(name string) *Application { return t.applications[name] }
 // All iterates over the applications, in an order that differs between replicas.
 func (t *Table) All() iter.Seq[*Application] { return maps.Values(t.applications) }
 
-func (t *Table) sortedByName() []*Application {
-	return slices.SortedFunc(t.All(), func(a, b *Application) int { return cmp.Compare(a.settings.Name, b.settings.Name) })
-}
+func (t *Table) sortedByName() []*Application { return slices.SortedFunc(t.All(), compareNames) }
+
+func compareNames(a, b *Application) int { return cmp.Compare(a.settings.Name, b.settings.Name) }
 
 // Add adds an application whose name is not taken.
 func (t *Table) Add(s *Settings) *Application {

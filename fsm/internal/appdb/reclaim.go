@@ -1,6 +1,10 @@
 package appdb
 
-import "github.com/hydrastore/hydrastore/internal/keyspace"
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
 
 // An application exceeds its share after that has shrunk. Its own writes then evict the excess. If it is idle, it keeps
 // the excess until another application needs that memory, whose write then reclaims it.
@@ -42,13 +46,12 @@ func (o *overlay) planReclaim(use memoryUse, growth int64) (plans evictionPlans,
 	}
 	needed, wanted := min(overBudget, growth), min(overBudget, reclaimFactor*growth)
 	var freed int64
-	for _, a := range o.t.sortedByName() {
-		excess := o.t.evictableExcess(use, a)
-		if a == o.app || excess == 0 || freed >= wanted {
-			continue
+	for _, a := range o.othersWithEvictableExcess(use) {
+		if freed >= wanted {
+			break
 		}
 		p := o.newEvictionPlan(a)
-		p.addAnyKeys(min(excess, wanted-freed))
+		p.addAnyKeys(min(o.t.evictableExcess(use, a), wanted-freed))
 		if p.needsMoreWork() {
 			return nil, ErrTooMuchWork
 		}
@@ -62,4 +65,15 @@ func (o *overlay) planReclaim(use memoryUse, growth int64) (plans evictionPlans,
 		return plans, ErrReclaiming
 	}
 	return nil, ErrOutOfMemory
+}
+
+// othersWithEvictableExcess returns those applications in the order of their names.
+func (o *overlay) othersWithEvictableExcess(use memoryUse) (others []*Application) {
+	for _, a := range o.t.applications {
+		if a != o.app && o.t.evictableExcess(use, a) > 0 {
+			others = append(others, a)
+		}
+	}
+	slices.SortFunc(others, compareNames)
+	return others
 }
