@@ -117,7 +117,8 @@ groups:
         expr: |
           sum by (job, application, quota) (
             # a new series, whose first sample may already be above 0
-            (hydrastore_redis_quota_exceeded_total unless last_over_time(hydrastore_redis_quota_exceeded_total[1h] offset 5m))
+            (hydrastore_redis_quota_exceeded_total
+              unless last_over_time(hydrastore_redis_quota_exceeded_total[1h] offset 5m))
               or increase(hydrastore_redis_quota_exceeded_total[5m])
           ) > 0
         labels: {severity: warning}
