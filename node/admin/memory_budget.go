@@ -69,8 +69,8 @@ func (r *MemoryReporter) findMissingNodes(previous map[string]time.Duration) map
 	return missingSince
 }
 
-// ReportMemoryLimit returns once the cluster's budget takes these limits of this node into account. Errors: those of a
-// write.
+// ReportMemoryLimit commits this node's limits. It does nothing if the local state already has them, or if the node has
+// no ID yet. Errors: those of a write.
 func (r *MemoryReporter) ReportMemoryLimit(ctx context.Context, self fsm.NodeMemory) error {
 	return r.report(ctx, self, "")
 }
