@@ -10,12 +10,7 @@ import (
 
 // MostFreedBytes returns the application with the highest count of freed bytes; "" if all counts are 0.
 func (t *Table) MostFreedBytes() (application string, bytes int64) {
-	for name, a := range t.applications {
-		if a.freedBytes > bytes {
-			application, bytes = name, a.freedBytes
-		}
-	}
-	return application, bytes
+	return t.highest(func(a *Application) int64 { return a.freedBytes })
 }
 
 // HalveFreedBytes ages the counts of MostFreedBytes.
@@ -28,12 +23,17 @@ func (t *Table) HalveFreedBytes() {
 // MostAllocatedBytes returns the application whose writes have taken most new memory since ResetAllocatedBytes; "" if
 // none has. Like the counts of freed bytes, these differ between replicas.
 func (t *Table) MostAllocatedBytes() (application string, bytes int64) {
+	return t.highest(func(a *Application) int64 { return a.allocatedBytes })
+}
+
+// highest returns the application with the highest count; "" if no count is above 0.
+func (t *Table) highest(countOf func(*Application) int64) (application string, count int64) {
 	for name, a := range t.applications {
-		if a.allocatedBytes > bytes {
-			application, bytes = name, a.allocatedBytes
+		if countOf(a) > count {
+			application, count = name, countOf(a)
 		}
 	}
-	return application, bytes
+	return application, count
 }
 
 // ResetAllocatedBytes restarts the counts of MostAllocatedBytes.
