@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -200,5 +201,45 @@ func TestQuota_LeavesRoomForSessionsInPlainKeys(t *testing.T) {
 			a.must(blog)
 		}
 		a.done(cacheEntry(0, strings.Repeat("x", 10_000)))
+	}
+}
+
+func TestQuota_FollowsChangesOfOtherApplications(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.must(reportMemory(smallNodeBytes, ""))
+	for _, step := range []struct {
+		change  *fsmpb.Command
+		wantMiB int64
+	}{
+		{putApplication(application("blog", 1)), 6},
+		{withQuota("blog", 2<<20, session.EvictAnonymous), 10},
+		{putApplication(application("wiki", 2)), 5},
+		{withQuota("wiki", 1<<20, session.EvictAnonymous), 9},
+		{deleteApplication(&fsmpb.DeleteApplication{Name: "blog", Caller: system()}), 11},
+		{withQuota("wiki", 0, session.EvictAnonymous), 6},
+	} {
+		a.must(step.change)
+		applied := a.usage().QuotaBytes
+		a.reinstall()
+		if restored := a.usage().QuotaBytes; applied != step.wantMiB<<20 || restored != applied {
+			t.Fatalf("%v: the shop has %d bytes, and %d after a restore; want %d MiB",
+				step.change, applied, restored, step.wantMiB)
+		}
+	}
+}
+
+func TestReclaim_ChargesForApplicationsOnlyWhileBudgetIsShort(t *testing.T) {
+	t.Parallel()
+	workOfWrite := func(idle int, excessBytes int64) keyspace.Work {
+		a := newShopBesideIdleApplications(t, idle, excessBytes)
+		a.must(reportMemory(smallNodeBytes, ""))
+		return a.apply(ofShop(operation("set", "key", "value"), 1)).Work
+	}
+	if few, many := workOfWrite(1, 0), workOfWrite(100, 0); many != few {
+		t.Errorf("with free memory, a write costs %d beside 100 applications, and %d beside one", many, few)
+	}
+	if few, many := workOfWrite(1, 16<<20), workOfWrite(100, 16<<20); many <= few {
+		t.Errorf("with a full budget, a write costs %d beside 100 applications, and %d beside one", many, few)
 	}
 }

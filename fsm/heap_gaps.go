@@ -100,7 +100,7 @@ func (s *state) maxExcessGapBytes() int64 {
 
 // findDefragBacklog returns nil if there is none.
 func (s *state) findDefragBacklog(excessBytes int64) *defragBacklog {
-	if excessBytes == 0 || excessBytes <= s.maxExcessGapBytes() { // the first saves a visit of all applications
+	if excessBytes <= s.maxExcessGapBytes() {
 		return nil
 	}
 	application, freedBytes := s.applications.MostFreedBytes()

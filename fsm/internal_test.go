@@ -84,6 +84,7 @@ func (m *Machine) Counters() string {
 	stats.FragmentedBytes = 0
 	text := fmt.Sprintf("%+v\n", stats)
 	text += fmt.Sprintln("bytes", m.MemoryBytes(), m.UserMemoryBytes(), m.ServiceBytes(), ss.renewalReserveBytes)
+	text += fmt.Sprintf("applications %+v %d\n", s.applications.MemoryBytes(), s.applications.ReservedBytes(nil))
 	text += fmt.Sprintln("sessions", ss.n, ss.live, ss.revoked, ss.permanentRevoked, ss.delegated.Len(), ss.siteKeys.Len())
 	text += fmt.Sprintln("indexes", ss.identities.Len(), ss.revalidations.Len(), ss.rechecks.Len(), ss.claimExpiries.Len())
 	text += fmt.Sprintln("users", us.admins, us.enabledAdmins, us.enrolled.Len(), us.orphans.Len(), us.bySubject.Len())

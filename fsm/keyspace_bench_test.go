@@ -11,7 +11,9 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // keyspaceShape is a kind of data. Each command of its workload adds one element.
@@ -113,4 +115,53 @@ func BenchmarkPlainKeys(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkBesideIdleApplications measures what other applications add to a write that needs memory.
+func BenchmarkBesideIdleApplications(b *testing.B) {
+	const count = 20_000
+	logins := func(n int) *fsmpb.Command { return create(trustedLogin(10_000+n, fmt.Sprint("user-", n))) }
+	for _, c := range []struct {
+		name        string
+		workload    workload
+		excessBytes int64
+	}{
+		{"plain-keys", plainKeys(4), 0},
+		{"session-keys", sessionsOfUsers(100), 0},
+		{"logins", logins, 0},
+		{"plain-keys-beside-excess", plainKeys(4), 160 << 20}, // the budget has less left than the writer's share
+	} {
+		for _, idle := range []int{1, 100, contract.MaxApplications - 1} {
+			b.Run(fmt.Sprintf("%s/%d", c.name, idle), func(b *testing.B) {
+				for b.Loop() {
+					a := newShopBesideIdleApplications(b, idle, c.excessBytes)
+					before := a.m.Stats().Sessions
+					b.ReportMetric(float64(timeApply(b, a.m, c.workload, count))/count, "write-ns")
+					if stored := a.m.Stats().Sessions - before + a.usage().PlainKeys; stored != count {
+						b.Fatalf("%d of %d writes have succeeded", stored, count)
+					}
+				}
+			})
+		}
+	}
+}
+
+// newShopBesideIdleApplications returns the application with the largest share on a node with 1 GiB. The others have
+// the lowest quota, which one of them exceeds by about excessBytes. They have the keys from keyOf(1) on.
+func newShopBesideIdleApplications(t testing.TB, idle int, excessBytes int64) *shop {
+	t.Helper()
+	a := newShop(t, fsm.Options{})
+	a.must(putApplication(application("blog", 1)))
+	blog := &shop{log: a.log, name: "blog", key: 1, ids: 1_000_000}
+	for n := 0; blog.usage().MemoryBytes < excessBytes; n++ {
+		blog.done(operation("setrange", fmt.Sprint(n), "999999", "x"))
+	}
+	a.must(withQuota("blog", contract.MinQuotaBytes, session.EvictAnonymous))
+	for n := 2; n <= idle; n++ {
+		other := application(fmt.Sprint("idle", n), n)
+		other.Settings.MaxMemoryBytes = contract.MinQuotaBytes
+		a.must(putApplication(other))
+	}
+	a.must(reportMemory(1<<30, ""))
+	return a
 }

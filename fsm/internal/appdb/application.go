@@ -70,15 +70,15 @@ type Application struct {
 	settings       *Settings
 	anonymousOwner string
 
-	databases   [databaseCount]kvstore.Table
-	expiries    [databaseCount]int64 // of the databases, as in Table.expiries
-	notifyFlags string               // keyspace.NotifySetting
+	databases     [databaseCount]kvstore.Table
+	expiries      [databaseCount]int64 // of the databases, as in Table.expiries
+	plainKeyBytes int64                // charged for the databases, which are stored outside the arena
+	notifyFlags   string               // keyspace.NotifySetting
 
 	groups                                     [databaseCount]*group // nil = the database has never had a session
 	anonymous                                  anonymousSessions
 	sessions, userSessions, unreadableSessions int
 	sessionBytes                               int64 // see Session.size
-	heldSessionBytes                           int64 // see Session.heldBytes
 
 	freedBytes     int64 // see MostFreedBytes
 	allocatedBytes int64 // see MostAllocatedBytes
@@ -122,6 +122,7 @@ func (t *Table) Add(s *Settings) *Application {
 		anonymous:      newAnonymousSessions(),
 	}
 	t.applications[s.Name] = a
+	t.recountQuotas()
 	return a
 }
 
@@ -137,6 +138,7 @@ func (t *Table) Configure(a *Application, to session.Application) {
 		t.putMetadata(a, UsersRecognisedKey, nil)
 	}
 	a.settings = &next
+	t.recountQuotas()
 }
 
 // Delete removes an application that has no sessions, with its plain keys.
@@ -145,6 +147,7 @@ func (t *Table) Delete(a *Application) {
 		t.clearPlainKeys(a, db)
 	}
 	delete(t.applications, a.settings.Name)
+	t.recountQuotas()
 }
 
 // UsesPolicy reports whether any application creates its sessions under the policy.

@@ -49,6 +49,7 @@ func (t *Table) clearPlainKeys(a *Application, db int) {
 
 // databaseChanged updates what is derived from the plain keys of a database.
 func (t *Table) databaseChanged(a *Application, db int) {
+	t.recountPlainKeys(a)
 	var next int64
 	if at, ok := a.databases[db].EarliestExpiry(); ok {
 		next = min(at, check.MaxClockMS) + 1

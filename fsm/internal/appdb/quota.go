@@ -53,15 +53,16 @@ type memoryUse struct {
 }
 
 func (t *Table) memoryUse() memoryUse {
-	u := memoryUse{MemoryBytes: MemoryBytes{Total: t.sessions.MemoryBytes()}}
+	outsideSessionTable := t.totals.plainKeyBytes + t.totals.anonymousSessions*anonymousIndexBytes
+	u := memoryUse{
+		Total:   t.sessions.MemoryBytes() + outsideSessionTable,
+		Held:    t.totals.heldSessionBytes + outsideSessionTable,
+		Charged: t.totals.sessionBytes + t.totals.plainKeyBytes,
+		sharing: int64(t.Len() - len(t.totals.fixedQuotas)),
+	}
 	pool := t.budget.ApplicationBytes()
-	for _, a := range t.applications {
-		plain := a.plainKeyBytes()
-		outsideSessionTable := plain + int64(a.sessions-a.userSessions)*anonymousIndexBytes
-		u.Total += outsideSessionTable
-		u.Held += outsideSessionTable + a.heldSessionBytes
-		u.Charged += plain + a.sessionBytes
-		u.addRequest(a.settings.MaxMemoryBytes, pool, 1)
+	for _, quota := range t.totals.fixedQuotas {
+		u.addRequest(quota, pool, 1)
 	}
 	return u
 }
@@ -79,18 +80,12 @@ func (t *Table) MemoryBytes() MemoryBytes { return t.memoryUse().MemoryBytes }
 
 // ReservedBytes returns the sum of the applications' shares, which other data must leave free. changed, unless it is
 // nil, is counted in place of the application of that name.
-func (t *Table) ReservedBytes(changed *session.Application) (bytes int64) {
-	pool := t.budget.ApplicationBytes()
-	add := func(a *session.Application) { bytes = min(bytes+min(cmp.Or(a.MaxMemoryBytes, pool), pool), pool) }
-	for name, a := range t.applications {
-		if changed == nil || changed.Name != name {
-			add(&a.settings.Application)
-		}
+func (t *Table) ReservedBytes(changed *session.Application) int64 {
+	use, pool := t.memoryUseWith(changed), t.budget.ApplicationBytes()
+	if use.sharing > 0 {
+		return pool
 	}
-	if changed != nil {
-		add(changed)
-	}
-	return bytes
+	return min(use.requested, pool)
 }
 
 // quota returns the bytes that an application may hold: its share, capped at the part of the budget that is free or can
@@ -124,15 +119,7 @@ func (u memoryUse) share(maxBytes, pool int64) int64 {
 }
 
 // MemoryBytes returns the accounted bytes of an application. They depend on its content alone.
-func (a *Application) MemoryBytes() int64 { return a.sessionBytes + a.plainKeyBytes() }
-
-// plainKeyBytes returns the memory charged for the application's plain keys, which are stored outside the arena.
-func (a *Application) plainKeyBytes() (bytes int64) {
-	for db := range reservationDatabase { // the others have small, fixed bounds
-		bytes += a.databases[db].Bytes
-	}
-	return bytes
-}
+func (a *Application) MemoryBytes() int64 { return a.sessionBytes + a.plainKeyBytes }
 
 // volatileKeyBytes returns the part of plainKeyBytes that clients' keys with a TTL hold.
 func (a *Application) volatileKeyBytes() (bytes int64) {
@@ -226,6 +213,22 @@ func newShortage(limit, used, growth int64) shortage {
 	return shortage{needed: min(excess, growth), wanted: min(excess, growth+maxExtraEviction)}
 }
 
+// shortages are those of the limit for plain keys, and of the whole quota.
+type shortages struct{ plain, total shortage }
+
+func (s shortages) isNone() bool { return s.plain.wanted <= 0 && s.total.wanted <= 0 }
+
+// shortagesUnder returns what the application lacks for g. A quota of 0 is no limit.
+func (o *overlay) shortagesUnder(quota int64, g memoryGrowth) shortages {
+	if quota == 0 {
+		return shortages{}
+	}
+	return shortages{
+		plain: newShortage(o.plainKeyLimit(quota, g.plainKeys), o.app.plainKeyBytes, g.plainKeys),
+		total: newShortage(g.totalLimit(quota), o.app.MemoryBytes(), g.total()),
+	}
+}
+
 // reserveMemory evicts keys until the transaction fits into the application's memory quota, and into the budget. After
 // an error other than ErrReclaiming it has evicted nothing.
 func (o *overlay) reserveMemory(g memoryGrowth) error {
@@ -234,7 +237,12 @@ func (o *overlay) reserveMemory(g memoryGrowth) error {
 		return nil
 	}
 	use := o.t.memoryUse()
-	if o.t.quota(use, o.app) < o.t.shareOf(use, o.app) { // otherwise the visit of all applications is needless
+	quota := o.t.quota(use, o.app)
+	if o.shortagesUnder(quota, g).isNone() {
+		return nil
+	}
+	if quota < o.t.shareOf(use, o.app) { // otherwise the visit of all applications is needless
+		o.chargeVisitOfApplications()
 		use = o.t.withReclaimable(use)
 	}
 	own, err := o.planWithinQuota(o.t.quota(use, o.app), g)
@@ -252,25 +260,21 @@ func (o *overlay) reserveMemory(g memoryGrowth) error {
 
 // planWithinQuota selects the application's own keys that make room for g.
 func (o *overlay) planWithinQuota(quota int64, g memoryGrowth) (evictionPlans, error) {
-	if quota == 0 {
-		return nil, nil
-	}
-	plain := newShortage(o.plainKeyLimit(quota, g.plainKeys), o.app.plainKeyBytes(), g.plainKeys)
-	total := newShortage(g.totalLimit(quota), o.app.MemoryBytes(), g.total())
-	if plain.wanted <= 0 && total.wanted <= 0 {
+	short := o.shortagesUnder(quota, g)
+	if short.isNone() {
 		return nil, nil
 	}
 	p := o.newEvictionPlan(o.app)
-	p.addVolatileKeys(plain.wanted)
-	if p.keyBytes >= plain.needed {
-		p.addAnyKeys(total.wanted)
+	p.addVolatileKeys(short.plain.wanted)
+	if p.keyBytes >= short.plain.needed {
+		p.addAnyKeys(short.total.wanted)
 	}
 	switch {
 	case p.needsMoreWork():
 		return nil, ErrTooMuchWork
-	case p.keyBytes < plain.needed:
+	case p.keyBytes < short.plain.needed:
 		return nil, ErrPlainKeysOutOfMemory
-	case p.freedBytes() < total.needed:
+	case p.freedBytes() < short.total.needed:
 		return nil, ErrOutOfMemory
 	}
 	return evictionPlans{p}, nil
@@ -317,7 +321,7 @@ func (t *Table) describe(use memoryUse, a *Application) session.Application {
 		UserSessions: a.userSessions, UnreadableSessions: a.unreadableSessions, UsersRecognised: a.recognisesUsers(),
 		SessionsWithoutTTL: a.sessionsWithoutTTL(),
 	}
-	out.Usage.PlainKeyBytes, out.Usage.PlainKeyQuotaBytes = a.plainKeyBytes(), plainKeyQuota(out.Usage.QuotaBytes)
+	out.Usage.PlainKeyBytes, out.Usage.PlainKeyQuotaBytes = a.plainKeyBytes, plainKeyQuota(out.Usage.QuotaBytes)
 	for db := range keyspace.Databases {
 		out.Usage.PlainKeys += a.databases[db].Len
 		out.Usage.Databases[db] = a.databaseUsage(db)

@@ -69,6 +69,7 @@ func (o *overlay) planReclaim(use memoryUse, growth int64) (plans evictionPlans,
 
 // othersWithEvictableExcess returns those applications in the order of their names.
 func (o *overlay) othersWithEvictableExcess(use memoryUse) (others []*Application) {
+	o.chargeVisitOfApplications()
 	for _, a := range o.t.applications {
 		if a != o.app && o.t.evictableExcess(use, a) > 0 {
 			others = append(others, a)
@@ -76,4 +77,8 @@ func (o *overlay) othersWithEvictableExcess(use memoryUse) (others []*Applicatio
 	}
 	slices.SortFunc(others, compareNames)
 	return others
+}
+
+func (o *overlay) chargeVisitOfApplications() {
+	o.evictionWork += keyspace.Work(o.t.Len()) * applicationVisitCost
 }

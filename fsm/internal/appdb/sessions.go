@@ -150,8 +150,11 @@ func (t *Table) adjustCounts(s Session, delta int) {
 	g := t.groups[s.Group]
 	g.app.sessions += delta
 	g.app.sessionBytes += int64(delta) * s.size()
-	g.app.heldSessionBytes += int64(delta) * s.heldBytes()
-	if !t.isAnonymous(s) {
+	t.totals.sessionBytes += int64(delta) * s.size()
+	t.totals.heldSessionBytes += int64(delta) * s.heldBytes()
+	if t.isAnonymous(s) {
+		t.totals.anonymousSessions += int64(delta)
+	} else {
 		g.app.userSessions += delta
 	}
 	if s.isUnreadable() {

@@ -40,9 +40,12 @@ func (t *Table) ExposesUnclassifiedKeys(changed *session.Application) bool {
 	return isReclassifying && after < before && after < a.MemoryBytes()
 }
 
-// memoryUseWith is memoryUse after an application was added with or changed to these settings.
+// memoryUseWith is memoryUse after an application was added with or changed to these settings, unless they are nil.
 func (t *Table) memoryUseWith(changed *session.Application) memoryUse {
 	use, pool := t.memoryUse(), t.budget.ApplicationBytes()
+	if changed == nil {
+		return use
+	}
 	if old := t.Find(changed.Name); old != nil {
 		use.addRequest(old.settings.MaxMemoryBytes, pool, -1)
 	}

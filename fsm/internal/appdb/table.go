@@ -28,6 +28,7 @@ type Table struct {
 	listeners Listeners
 
 	applications map[string]*Application // by name
+	totals       totals
 	groups       Groups
 	expiries     *btree.BTreeG[databaseExpiry]
 	// Bans have their own map, so that long-lived bans and short-lived tombstones do not evict each other. Each
@@ -53,6 +54,7 @@ func New(env *table.Env, sessions Sessions, budget Budget, listeners Listeners) 
 // reset discards everything but the bans.
 func (t *Table) reset() {
 	t.applications = map[string]*Application{}
+	t.totals = totals{}
 	t.groups = nil
 	t.expiries = btree.NewG(treeDegree, databaseExpiry.less)
 	t.tombstones = t.newTombstoneMap()

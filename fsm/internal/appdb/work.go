@@ -62,6 +62,9 @@ const (
 	searchByteCost    keyspace.Work = 12   // in addition, to compress text that is full of short matches
 )
 
+// applicationVisitCost is for each application that a write examines while the budget is full.
+const applicationVisitCost keyspace.Work = 70
+
 // freeSearchBytes of each session have no searchByteCost, so that a batch of 1,000 ordinary sessions fits into MaxWork.
 const freeSearchBytes = 1 << 10
 
