@@ -62,16 +62,18 @@ func failedOutcomes(err error, n int) []fsm.TxOutcome {
 func (c *connKeyspace) execWithRetries(ctx context.Context, pipeline []contract.Transaction) []fsm.TxOutcome {
 	for {
 		outcomes := c.exec(ctx, pipeline)
-		firstRetry := slices.IndexFunc(outcomes, needsRetry)
+		firstRetry := slices.IndexFunc(outcomes, func(o fsm.TxOutcome) bool { return needsRetry(o.Err) })
 		switch detected, ok := errors.AsType[frameworkDetectedError](outcomes[0].Err); {
 		case ok:
 			if err := c.service.submitFrameworkClassification(ctx, detected.settings, detected.framework); err != nil {
 				return failedOutcomes(err, 1)
 			}
-		case firstRetry < 0 || ctx.Err() != nil:
+		case firstRetry < 0:
 			return outcomes
 		case firstRetry > 0:
 			return outcomes[:firstRetry]
+		case ctx.Err() != nil:
+			return failedOutcomes(errNotFinishedInTime(), 1)
 		}
 		// A follower can learn a command's result before it has applied the change, and would repeat the same command.
 		if err := c.service.core.CatchUp(ctx); err != nil {
@@ -80,9 +82,14 @@ func (c *connKeyspace) execWithRetries(ctx context.Context, pipeline []contract.
 	}
 }
 
-// needsRetry reports whether a transaction has had no effect, and neither have the later ones of its batch.
-func needsRetry(o fsm.TxOutcome) bool {
-	return errors.Is(o.Err, fsm.ErrOldGeneration) || errors.Is(o.Err, fsm.ErrReclaiming)
+// needsRetry reports whether err means that a transaction has had no effect, and neither have the later ones of its
+// batch. Clients never get such an error.
+func needsRetry(err error) bool {
+	return errors.Is(err, fsm.ErrOldGeneration) || errors.Is(err, fsm.ErrReclaiming)
+}
+
+func errNotFinishedInTime() error {
+	return session.Errorf(session.CodeOverloaded, "the transaction did not finish in time and had no effect")
 }
 
 func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction) []fsm.TxOutcome {

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"context"
-	"errors"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -95,5 +94,5 @@ func isTemporary(err error) bool {
 	case session.CodeOverloaded, session.CodeNoQuorum, session.CodeUnavailable, session.CodeOutcomeUnknown:
 		return true
 	}
-	return errors.Is(err, fsm.ErrOldGeneration)
+	return needsRetry(err)
 }

@@ -1,10 +1,13 @@
 package kv_test
 
 import (
+	"context"
 	"crypto/rand"
 	"slices"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -83,5 +86,31 @@ func TestReclaim_LargeWriteTakesSeveralEntries(t *testing.T) {
 				t.Errorf("got the replies %v, want %v", got, want)
 			}
 		})
+	}
+}
+
+func TestReclaim_TimeoutBetweenEntriesIsOverload(t *testing.T) {
+	t.Parallel()
+	s, blog := newBlogBesideTinyExcess(t)
+	keys, err := s.OpenKeyspace(t.Context(), contract.Call{Key: blog}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	s.Log.AfterSubmit(func(r *fsmpb.Result) {
+		for _, outcome := range r.GetTransact().GetOutcomes() {
+			if outcome.Error == string(fsm.ErrReclaiming) {
+				cancel()
+			}
+		}
+	})
+	write := contract.Command{Name: "setrange", Args: []string{"large", "3999999", "x"}}
+	got := keys.Exec(ctx, []contract.Transaction{{Commands: []contract.Command{write}}})[0].Err
+	if session.CodeOf(got) != session.CodeOverloaded {
+		t.Errorf("got %v, want %s", got, session.CodeOverloaded)
+	}
+	if reply, err := nodetest.Exec(s, blog, "exists", "large"); err != nil || reply.Int != 0 {
+		t.Errorf("EXISTS replies %v, %v; want 0", reply, err)
 	}
 }

@@ -54,7 +54,7 @@ func (r *scriptExecution) executeSpeculatively(ctx context.Context, t contract.T
 	replyBytes := 0
 	for i := 0; i < len(t.Commands) && r.err == nil; i++ {
 		if ctx.Err() != nil { // compiling a script does not stop at the deadline
-			r.err = session.Errorf(session.CodeOverloaded, "the transaction did not finish in time and had no effect")
+			r.err = errNotFinishedInTime()
 			break
 		}
 		r.replies = append(r.replies, r.dispatch(ctx, t.Commands[i]))

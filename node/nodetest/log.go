@@ -43,6 +43,7 @@ type Log struct {
 	readIndexes  atomic.Int64
 	workNS       atomic.Int64
 	sheds        atomic.Pointer[func(*fsmpb.Command) bool] // nil = none
+	afterSubmit  atomic.Pointer[func(*fsmpb.Result)]       // nil = none
 
 	shares     batching.EntryShares
 	shareBytes atomic.Int64 // see LimitShares
@@ -205,6 +206,9 @@ func (l *Log) ShedCommands(matches func(*fsmpb.Command) bool) (stop func()) {
 	return func() { l.sheds.Store(nil) }
 }
 
+// AfterSubmit makes Submit call f with each result before it returns.
+func (l *Log) AfterSubmit(f func(*fsmpb.Result)) { l.afterSubmit.Store(&f) }
+
 // LoseEntries changes the log's id, as if it had lost acknowledged entries.
 func (l *Log) LoseEntries() { l.losses.Add(1) }
 
@@ -220,7 +224,11 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	if sheds := l.sheds.Load(); sheds != nil && (*sheds)(c) {
 		return nil, 0, fairqueue.ErrOverloaded("writes")
 	}
-	return l.outbox.Submit(ctx, c)
+	result, index, err := l.outbox.Submit(ctx, c)
+	if after := l.afterSubmit.Load(); after != nil && err == nil {
+		(*after)(result)
+	}
+	return result, index, err
 }
 
 // Admit implements wiring.Log.
