@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -35,6 +36,7 @@ func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, measure func
 	ticker := time.NewTicker(memoryPollInterval)
 	defer ticker.Stop()
 	var missingSince map[string]time.Duration
+	var failureLog loglimit.Limiter
 	for {
 		missingSince = r.findMissingNodes(missingSince)
 		departed := ""
@@ -43,7 +45,12 @@ func (r *MemoryReporter) ReportMemoryLimitLoop(ctx context.Context, measure func
 				departed = node
 			}
 		}
-		_ = r.report(ctx, measure(), departed) // the next poll retries
+		err := r.report(ctx, measure(), departed)
+		if err != nil && ctx.Err() == nil && !isTransient(err) { // the log reports its outages itself
+			failureLog.Log(r.logger, slog.LevelWarn, "report",
+				"reporting this node's memory failed and will be retried; the cluster's budget may be too large for it",
+				slog.Any("error", err))
+		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

@@ -49,6 +49,7 @@ type Options struct {
 	PasswordRules       passwordpolicy.Rules
 	ProviderPrefixes    []string             // of the names of the users of identity providers
 	Authenticators      []auth.Authenticator // for users without a local password
+	Logger              *slog.Logger         // nil = discard the log output
 	// Before is a server to stop and whose log to continue; nil = a new log.
 	Before *Server
 	// AuditFile is the path of the audit log that History reads; "" = none.
@@ -89,7 +90,7 @@ func New(t T, o Options) *Server {
 		o.Before.stop()
 		before = o.Before.Log
 	}
-	logger := slog.New(slog.DiscardHandler)
+	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	auditor := openAuditLog(t, o.AuditFile, logger)
 	s.Log = newLog(o, func(a *fsm.ApplyResult) {
 		s.OnApply(a)
