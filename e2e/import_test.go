@@ -325,6 +325,32 @@ func TestImport_FailsAtMemoryQuota(t *testing.T) {
 	}
 }
 
+func TestImport_WarnsOfEvictions(t *testing.T) {
+	t.Parallel()
+	const visitors = 2000
+	r := startImportFixture(t)
+	r.do(r.new, "SET", sessionPrefix+"ann", annsSession("one")) // sessions are evicted only once a user is recognised
+	r.operate("app", "set", "shop", "--max-memory", "1MiB")
+	for n := range visitors {
+		r.do(r.old, "SET", fmt.Sprint(sessionPrefix, n), `{"cookie":{},"cart":"`+strings.Repeat("x", 500)+`"}`, "EX", 3600)
+	}
+	importAll := command{args: strings.Fields("import --from-file old.url --to-file new.url"), dir: r.dir}
+	got := importAll.run(t)
+	missing := 1 + visitors - r.new.DBSize(t.Context()).Val()
+	if want := fmt.Sprintf("has evicted %d keys", missing); missing == 0 || !strings.Contains(got.stderr, want) {
+		t.Fatalf("got code %d, want %q\n%s%s", got.code, want, got.stdout, got.stderr)
+	}
+
+	r.operate("app", "set", "shop", "--max-memory", "8MiB")
+	if err := os.Remove(filepath.Join(r.dir, "old.url.checkpoint")); err != nil {
+		t.Fatal(err)
+	}
+	got = importAll.run(t)
+	if keys := r.new.DBSize(t.Context()).Val(); keys != 1+visitors || strings.Contains(got.stderr, "warning") {
+		t.Errorf("after the advice, got %d keys, want %d and no warning\n%s%s", keys, 1+visitors, got.stdout, got.stderr)
+	}
+}
+
 func TestImport_EmptySourceDeletesNothing(t *testing.T) {
 	t.Parallel()
 	r := startImportFixture(t)

@@ -13,6 +13,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -59,6 +60,8 @@ type Summary struct {
 	TooLarge   int            // exceed the largest configurable size
 	Rejected   map[string]int // by Hydrastore, keyed by error message
 
+	// Evicted counts the keys that the application's memory quota has evicted during the run, imported or not.
+	Evicted    int
 	NoSessions bool // the application has keys from Redis, but Hydrastore takes none of its keys for a session
 }
 
@@ -90,24 +93,29 @@ func Run(ctx context.Context, o Options) (Summary, error) {
 		return r.summary, err
 	}
 	defer r.checkpoint.close()
-	for _, from := range clientOptions(o.From...) {
-		if err := r.importDatabase(ctx, from); err != nil {
-			return r.summary, err
-		}
+	before, err := r.readTargetStats(ctx)
+	if err != nil {
+		return r.summary, err
 	}
-	if r.summary.SessionCount() > 0 { // if Redis is empty, assume a flush rather than a logout of all users
-		err = r.deleteSessionsEndedInSource(ctx)
-		r.summary.NoSessions = r.targetHasNoSessions(ctx)
+	importErr := r.importAll(ctx)
+	after, err := r.readTargetStats(ctx)
+	if err == nil {
+		r.summary.Evicted = after.evictedKeys - before.evictedKeys
+		r.summary.NoSessions = r.summary.SessionCount() > 0 && after.sessions == 0
 	}
-	return r.summary, err
+	return r.summary, cmp.Or(importErr, err)
 }
 
-// targetHasNoSessions reports false if that is unknown.
-func (r *importRun) targetHasNoSessions(ctx context.Context) bool {
-	if r.to.DBSize(ctx).Err() != nil { // unlike INFO, it waits until the node has applied the import
-		return false
+func (r *importRun) importAll(ctx context.Context) error {
+	for _, from := range clientOptions(r.options.From...) {
+		if err := r.importDatabase(ctx, from); err != nil {
+			return err
+		}
 	}
-	return r.to.InfoMap(ctx, "stats").Item("Stats", "hydrastore_sessions") == "0"
+	if r.summary.SessionCount() == 0 { // if Redis is empty, assume a flush rather than a logout of all users
+		return nil
+	}
+	return r.deleteSessionsEndedInSource(ctx)
 }
 
 // importDatabase imports one Redis database, handing batches of keys to workers.

@@ -77,7 +77,7 @@ func decideActionForDeletedKey(key *keyToImport, target *redisValue) (targetKeyA
 }
 
 const (
-	maxAttempts   = 12 // per transaction; with backoff, outlasts an election
+	maxAttempts   = 12 // per request; with backoff, outlasts an election
 	minBackoff    = 50 * time.Millisecond
 	maxBackoff    = 5 * time.Second
 	maxRejections = 2 // retries of a rejected key, since the error may only have meant an unknown outcome
@@ -85,7 +85,11 @@ const (
 
 // writeAndCheckpointBatch writes a batch to Hydrastore and records the outcomes in the checkpoint.
 func (r *importRun) writeAndCheckpointBatch(ctx context.Context, keys []*keyToImport) error {
-	results, err := r.transactWithRetry(ctx, keys)
+	var results []keyImportResult
+	err := withRetries(ctx, func() (err error) {
+		results, err = r.writeBatchTransaction(ctx, keys)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -109,18 +113,18 @@ func (r *importRun) writeAndCheckpointBatch(ctx context.Context, keys []*keyToIm
 	return r.writeIndividually(ctx, rejected)
 }
 
-// transactWithRetry retries a transaction, which fails on a concurrent change and while the cluster has no leader.
-func (r *importRun) transactWithRetry(ctx context.Context, keys []*keyToImport) ([]keyImportResult, error) {
+// withRetries repeats a request to Hydrastore, which fails on a concurrent change and while the cluster has no leader.
+func withRetries(ctx context.Context, request func() error) error {
 	pause := minBackoff
 	for attempt := 1; ; attempt++ {
-		results, err := r.writeBatchTransaction(ctx, keys)
+		err := request()
 		if err == nil || attempt == maxAttempts || isPermanentError(err) {
-			return results, err
+			return err
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 		pause = min(2*pause, maxBackoff)
 	}
