@@ -41,7 +41,7 @@ func (m *Machine) DryRun(o LocalRunOptions, tx *fsmpb.Transaction) (out DryRunRe
 }
 
 // DryRunUnlocked is DryRun for a transaction of any cost. It holds the state's lock only to load keys, and fails with
-// CodeOverloaded once ctx is done.
+// CodeOverloaded once ctx is done, or if the old versions of its keys take too much memory.
 func (m *Machine) DryRunUnlocked(ctx context.Context, o LocalRunOptions, tx *fsmpb.Transaction) (out DryRunResult) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -14,7 +14,10 @@ import (
 // writes of the earlier ones. A SpeculativeTx is not safe for concurrent use.
 type SpeculativeTx interface {
 	// Begin starts recording into a transaction that has no operations yet.
-	Begin(tx *fsmpb.Transaction)
+	//
+	// The keys that were loaded stay in memory. If their old versions take too much, Run fails with CodeOverloaded.
+	// Apply also passes that error to interrupt, so that the script stops. interrupt must not block, and may be nil.
+	Begin(tx *fsmpb.Transaction, interrupt func(error))
 	// Run executes an operation and appends it to the transaction. After an error, discard the SpeculativeTx.
 	Run(op *fsmpb.Operation) (keyspace.Reply, error)
 	// RunUnrecorded is Run for the GET of a plain key whose reply needs no validation. End does not count its bytes.
@@ -24,6 +27,8 @@ type SpeculativeTx interface {
 	// End finishes recording the transaction and stores the digest of its replies in it. It returns the bytes that the
 	// transaction has read and allocated, and the work of its commands.
 	End() (bytes int, work keyspace.Work)
+	// Close must follow the last call.
+	Close()
 }
 
 // speculativeTx implements SpeculativeTx, which is an interface for the reason that stateOf gives.
@@ -42,7 +47,9 @@ func (m *Machine) NewSpeculativeTx(o LocalRunOptions) SpeculativeTx {
 }
 
 // Begin implements SpeculativeTx.
-func (t *speculativeTx) Begin(tx *fsmpb.Transaction) { t.script.Begin(tx) }
+func (t *speculativeTx) Begin(tx *fsmpb.Transaction, interrupt func(error)) {
+	t.script.Begin(tx, interrupt)
+}
 
 // Run implements SpeculativeTx.
 func (t *speculativeTx) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
@@ -78,3 +85,6 @@ func (t *speculativeTx) EarliestTime() int64 {
 
 // End implements SpeculativeTx.
 func (t *speculativeTx) End() (bytes int, work keyspace.Work) { return t.script.End() }
+
+// Close implements SpeculativeTx.
+func (t *speculativeTx) Close() { t.script.Close() }

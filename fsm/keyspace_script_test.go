@@ -12,7 +12,8 @@ func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	a, incr := newShop(t, fsm.Options{}), operation("incr", "n")
 	draft := func() *fsmpb.Transaction {
 		d, tx := a.m.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(0)}), transaction(0)
-		d.Begin(tx)
+		defer d.Close()
+		d.Begin(tx, nil)
 		if _, err := d.Run(incr); err != nil {
 			t.Fatal(err)
 		}

@@ -67,6 +67,7 @@ func (m *Machine) Restore(r io.Reader) error {
 func (m *Machine) lockAndDiscardState() {
 	m.mu.Lock()
 	stateOf(m).cancelSnapshots()
+	stateOf(m).applications.InterruptRuns()
 	m.current = nil
 	m.appKeys.clear()
 }

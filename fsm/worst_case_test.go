@@ -300,7 +300,8 @@ func (f *worstCaseFixture) recordAsScript(tx *fsmpb.Transaction) {
 	operations := tx.Operations
 	tx.Operations = nil
 	draft := f.m.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(f.key), NowMS: f.clock})
-	draft.Begin(tx)
+	defer draft.Close()
+	draft.Begin(tx, nil)
 	for _, op := range operations {
 		op.InScript = true
 		if _, err := draft.Run(op); err != nil {

@@ -50,7 +50,9 @@ func (r *scriptExecution) executeSpeculatively(ctx context.Context, t contract.T
 		return nil
 	}
 	tx, r.err = r.encodeTransactionHeader(t)
-	r.draft.Begin(tx)
+	ctx, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
+	r.draft.Begin(tx, interrupt)
 	replyBytes := 0
 	for i := 0; i < len(t.Commands) && r.err == nil; i++ {
 		if ctx.Err() != nil { // compiling a script does not stop at the deadline
@@ -62,6 +64,9 @@ func (r *scriptExecution) executeSpeculatively(ctx context.Context, t contract.T
 		if replyBytes > maxScriptBytes {
 			r.err = keyspace.Error(keyspace.CodeTooLarge + " the replies of the transaction exceed 32 MiB")
 		}
+	}
+	if cause := context.Cause(ctx); r.err != nil && session.CodeOf(cause) == session.CodeOverloaded {
+		r.err = cause // the script has only seen that it was canceled
 	}
 	bytes, work := r.draft.End()
 	r.bytes += bytes + replyBytes

@@ -367,6 +367,7 @@ func (k *authenticatedApp) executeScriptsSpeculatively(
 	jobs []*scriptJob, nowMS int64, draftTime time.Duration,
 ) (batch []*fsmpb.Transaction, bytes int) {
 	draft := k.service.fsm.NewSpeculativeTx(k.fsmKeyspaceAccess(nowMS))
+	defer draft.Close()
 	start := time.Now()
 	var work keyspace.Work
 	for _, job := range jobs {

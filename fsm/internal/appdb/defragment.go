@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -37,13 +36,16 @@ func (t *Table) Defrag(limit keyspace.Work) (work keyspace.Work) {
 			*p = defragPass{applications: p.applications[1:], end: math.MaxInt}
 			continue
 		}
-		work += p.relocateNextKey(&a.databases[p.db])
+		work += t.relocateNextKey(a)
 	}
+	t.boundHolds()
 	return work
 }
 
 // relocateNextKey relocates a part of the next key of the current database, or advances to the next database.
-func (p *defragPass) relocateNextKey(db *kvstore.Table) keyspace.Work {
+func (t *Table) relocateNextKey(a *Application) keyspace.Work {
+	p := &t.defrag
+	db := &a.databases[p.db]
 	it := db.FirstFrom(p.hash)
 	if it == nil {
 		*p = defragPass{applications: p.applications, db: p.db + 1, end: math.MaxInt}
@@ -56,6 +58,7 @@ func (p *defragPass) relocateNextKey(db *kvstore.Table) keyspace.Work {
 	relocated := *it
 	relocated.Name, relocated.Value = strings.Clone(it.Name), value
 	db.Put(&relocated)
+	t.holds.countWrite(a, keyID{p.db, it.Hash}, keyspace.MaxCopiedBytes(work))
 	p.end = end
 	if end == 0 {
 		p.advancePastKey()

@@ -53,6 +53,7 @@ func (t *Table) DryRunUnlocked(
 		o.maxWork = maxReadWork
 	}
 	o.useLock(lock)
+	defer o.releaseHold()
 	o.begin(tx)
 	loadedAtOnce := o.preload(tx)
 	out := o.dryRun()

@@ -32,6 +32,11 @@ type overlay struct {
 	lock          *ReadLock     // nil = the caller holds the lock throughout, or this is apply
 	writeLock     writeLock     // set while apply runs the operations
 
+	// Of a run with a ReadLock; see holdKey.
+	loadedBytes int64       // of its plain keys, until it has a hold
+	hold        *hold       // nil = it has loaded little
+	onInterrupt func(error) // see Script.Begin
+
 	keys    []*txKey         // in the order of their first access
 	index   map[keyID]*txKey // nil while keys is short
 	flushed [databaseCount]bool
@@ -187,6 +192,9 @@ func (o *overlay) loadKey(key namedKey) *txKey {
 		k.clear()
 	}
 	o.addKey(k)
+	if o.lock != nil && k.item != nil {
+		o.holdKey(k)
+	}
 	return k
 }
 

@@ -28,6 +28,7 @@ func (t *Table) putPlainKey(a *Application, db int, it *kvstore.Item) {
 	shared := t.sharedWithSnapshot(a, db)
 	old := a.databases[db].Put(it)
 	a.freedBytes += bytesFreedByPut(old, it)
+	t.holds.countWrite(a, keyID{db, it.Hash}, bytesReplacedByPut(old, it))
 	if shared != nil {
 		t.retention.countWrite(shared, old, it)
 	}
@@ -43,6 +44,7 @@ func (t *Table) clearPlainKeys(a *Application, db int) {
 		t.retention.countFlush(shared, a.databases[db].Bytes)
 	}
 	a.freedBytes += a.databases[db].Bytes
+	t.holds.countFlush(a, db)
 	a.databases[db] = kvstore.Table{}
 	t.databaseChanged(a, db)
 }

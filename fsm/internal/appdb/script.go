@@ -29,8 +29,9 @@ func (t *Table) NewScript(a *Application, nowMS int64, maxValueBytes uint32) *Sc
 // Application returns the application that NewScript was given.
 func (s *Script) Application() *Application { return s.o.app }
 
-// Begin starts recording into a transaction that has no operations yet.
-func (s *Script) Begin(tx *fsmpb.Transaction) {
+// Begin starts recording into a transaction that has no operations yet. interrupt is as in fsm.SpeculativeTx.
+func (s *Script) Begin(tx *fsmpb.Transaction, interrupt func(error)) {
+	s.o.setOnInterrupt(interrupt)
 	tx.NowMs = s.o.now
 	s.o.txState = txState{tx: tx}
 	s.replies = sha256.New()
@@ -64,6 +65,9 @@ func (s *Script) End() (bytes int, work keyspace.Work) {
 	s.o.tx.Digest = s.replies.Sum(nil)
 	return s.o.memoryBytes, s.o.work
 }
+
+// Close ends the Script's claim to the memory of its keys.
+func (s *Script) Close() { s.o.releaseHold() }
 
 func digestReplies(replies []keyspace.Reply) []byte {
 	h := sha256.New()

@@ -37,6 +37,7 @@ type Table struct {
 
 	// Not replicated.
 	retention  keyRetention
+	holds      holds
 	defrag     defragPass
 	unfinished unfinishedSortedSet // during a restore
 }
@@ -67,6 +68,7 @@ func (t *Table) newTombstoneMap() *ttlmap.Shared[tombstone] {
 // Clear implements table.Clearer. The bans stay, so that a restore does not undo a revocation.
 func (t *Table) Clear() {
 	t.listeners.NotifyGap()
+	t.InterruptRuns()
 	for _, ban := range t.pendingBans() {
 		t.putTombstone(ban)
 	}

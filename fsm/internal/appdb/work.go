@@ -88,6 +88,7 @@ func (o *overlay) Charge(work keyspace.Work) error {
 	}
 	if o.lock != nil {
 		o.fail(o.lock.check(o.work))
+		o.fail(o.checkHold())
 	}
 	if o.work > maxLockedApplyWork {
 		o.writeLock.release()
