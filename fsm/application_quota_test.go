@@ -243,3 +243,33 @@ func TestReclaim_ChargesForApplicationsOnlyWhileBudgetIsShort(t *testing.T) {
 		t.Errorf("with a full budget, a write costs %d beside 100 applications, and %d beside one", many, few)
 	}
 }
+
+func TestQuota_StopsTransactionThatRebuildsManyCopies(t *testing.T) {
+	t.Parallel()
+	const members, copies = 20_000, 40
+	a := newShop(t, fsm.Options{})
+	for first := 0; first < members; first += 1000 {
+		args := []string{"original"}
+		for n := first; n < first+1000; n++ {
+			args = append(args, fmt.Sprint(n), fmt.Sprintf("%064d", n))
+		}
+		a.done(operation("zadd", args...))
+	}
+	a.must(reportMemory(smallNodeBytes, ""))
+	cutCopies := func(name func(n int) string) fsm.DryRunResult {
+		var ops []*fsmpb.Operation
+		for n := range copies {
+			ops = append(ops, operation("copy", "original", name(n), "replace"),
+				operation("zremrangebyrank", name(n), "0", fmt.Sprint(members/10)))
+		}
+		return a.dryRunUnlocked(transaction(0, ops...))
+	}
+	one := cutCopies(func(int) string { return "copy" })
+	if one.Err != nil {
+		t.Fatalf("with one copy at a time: %v", one.Err)
+	}
+	all := cutCopies(func(n int) string { return fmt.Sprint("copy", n) })
+	if !errors.Is(all.Err, fsm.ErrOutOfMemory) || all.Work > one.Work*3/4 {
+		t.Errorf("got %v after %d of %d units, want an early %v", all.Err, all.Work, one.Work, fsm.ErrOutOfMemory)
+	}
+}

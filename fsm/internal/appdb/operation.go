@@ -55,6 +55,7 @@ func (o *overlay) execute(op *fsmpb.Operation) (reply keyspace.Reply) {
 		o.args = argumentsOf(op)
 		reply = o.newReply(runCommand(o.command, tx, o.args))
 	})
+	o.checkGrowthSoFar()
 	if o.isSuppressed && o.isUpdateOnly() {
 		return keyspace.Reply{Kind: keyspace.KindNull}
 	}

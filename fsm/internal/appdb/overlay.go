@@ -55,6 +55,7 @@ type txState struct {
 	tx           *fsmpb.Transaction
 	work         keyspace.Work
 	evictionWork keyspace.Work
+	checkedWork  keyspace.Work // at the last checkGrowthSoFar
 	memoryBytes  int
 	err          error // rejects the whole transaction
 	entropy      *rand.ChaCha8
