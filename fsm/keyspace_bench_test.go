@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -82,6 +83,20 @@ func BenchmarkRestoreCollection(b *testing.B) {
 			snapshot := snapshotOf(b, a.m)
 			for b.Loop() {
 				restored(b, snapshot, fsm.Options{})
+			}
+		})
+	}
+}
+
+// BenchmarkImportCollection is BenchmarkRestoreCollection for the restore of a backup, which goes through the log.
+func BenchmarkImportCollection(b *testing.B) {
+	for _, command := range []string{"hset", "sadd", "zadd"} {
+		b.Run(command, func(b *testing.B) {
+			a := newShop(b, fsm.Options{})
+			a.addMembers(command, "key", million)
+			for b.Loop() {
+				into := newLog(b, fsm.Options{})
+				into.must(importFrom(into, a.m, backup.Options{Origin: "source"}).FinishImportCommand())
 			}
 		})
 	}
