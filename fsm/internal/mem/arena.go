@@ -29,8 +29,9 @@ var blobSizes = [...]int{
 	9216, 10240, 11264, 12288, 13312, 14336, 15360, 16384, 17408,
 }
 
-// largeClass is the size class of blobs that are allocated individually instead of in slabs. At those sizes Go's
-// allocator wastes at most a quarter, and a freed blob keeps no slab alive.
+// largeClass is the size class of blobs that are allocated individually instead of in slabs. Each takes whole pages of
+// Go's allocator, so that it has a span of its own. Up to 32 KiB, other sizes would share spans, and keep those of
+// freed blobs in use.
 const largeClass = len(blobSizes)
 
 // BlobSize returns an upper bound on the bytes that a blob of the given length occupies.
@@ -131,7 +132,7 @@ func (a *Arena) Put(b []byte) Ref {
 	a.Bytes += BlobSize(len(b))
 	var ref Ref
 	if class := sizeClassOf(len(b)); class == largeClass {
-		ref = a.putLarge(slices.Clone(b))
+		ref = a.putLarge(b)
 	} else {
 		ref = a.putInSlab(class, b)
 	}
@@ -150,13 +151,15 @@ func (a *Arena) putInSlab(class int, b []byte) Ref {
 }
 
 func (a *Arena) putLarge(b []byte) Ref {
-	a.allocatedBytes += BlobSize(len(b))
+	size := BlobSize(len(b))
+	a.allocatedBytes += size
+	blob := append(make([]byte, 0, size), b...)
 	index := uint32(len(a.large))
 	if last := len(a.freeLarge) - 1; last >= 0 {
 		index, a.freeLarge = a.freeLarge[last], a.freeLarge[:last]
-		a.large[index] = b
+		a.large[index] = blob
 	} else {
-		a.large = append(a.large, b)
+		a.large = append(a.large, blob)
 	}
 	return Ref(uint32(largeClass)<<blobIndexBits | index)
 }

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestTable_MatchesMap(t *testing.T) {
@@ -290,6 +293,28 @@ func TestArena_RewriteDoesNotAllocate(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(100, func() { a.Free(a.Put(large)) }); n != 0 {
 		t.Errorf("%v allocations for a blob that comes and goes", n)
+	}
+}
+
+// No compaction moves a large blob, so it must not share its span. The test is not parallel: it measures the heap.
+func TestArena_FreedLargeBlobsLeaveNoGaps(t *testing.T) {
+	const count, slackBytes = 1200, 1 << 20
+	for _, length := range []int{18_000, 18_800, 20_200, 21_500, 27_000, 28_000, 33_000} { // one for each size class of Go
+		var a Arena
+		blob, refs := make([]byte, length), make([]Ref, count)
+		before := testutil.UsedSpanBytes()
+		for i := range refs {
+			refs[i] = a.Put(blob)
+		}
+		for i, ref := range refs {
+			if i%4 != 0 {
+				a.Free(ref)
+			}
+		}
+		if got := testutil.UsedSpanBytes() - before; got > a.Bytes+slackBytes {
+			t.Errorf("blobs of %d bytes occupy %d bytes, but are charged %d", length, got, a.Bytes)
+		}
+		runtime.KeepAlive(&a)
 	}
 }
 
