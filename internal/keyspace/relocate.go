@@ -96,6 +96,10 @@ func (s set) relocate(r *relocator, span indexSpan) Value {
 func (z sortedSet) relocate(r *relocator, s indexSpan) Value {
 	var edits []edit[dictEntry[float64]]
 	z.ranks = z.ranks.mapSpan(s, func(m scoredMember) scoredMember {
+		if len(m.name) > maxRelocatedBytes { // it stays, and finding it in the dict would take milliseconds
+			r.work += insertCost
+			return m
+		}
 		r.work += z.scores.findCost(m.name) + leafCost
 		i, _ := z.scores.find(m.name)
 		e := z.scores.entries.at(i)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"unsafe"
 
@@ -36,6 +37,26 @@ func TestRelocate_MovesAllStringsOfAnEqualValue(t *testing.T) {
 					t.Fatalf("element %d of a %s of %d members has not moved", i, original.Type(), n)
 				}
 			}
+		}
+	}
+}
+
+// A step runs with the state's lock.
+func TestRelocate_DoesNotReadLongElements(t *testing.T) {
+	t.Parallel()
+	const elements, elementBytes = 20, 100_000
+	for _, add := range []string{"RPUSH k %v", "SADD k %v", "HSET k %v 1", "ZADD k 1 %v", "XADD k * field %v"} {
+		s := newStore()
+		for i := range elements {
+			s.must(t, fmt.Sprintf(add, strings.Repeat("0", elementBytes)+fmt.Sprint(i)))
+		}
+		original := s.dbs[0]["k"].Value
+		relocated, _, work := keyspace.Relocate(original, math.MaxInt)
+		if !sameValue(relocated, restore(t, original)) {
+			t.Errorf("a %s changed", original.Type())
+		}
+		if limit := keyspace.CopyCost(elementBytes); work > limit {
+			t.Errorf("a %s took %d units, want at most %d", original.Type(), work, limit)
 		}
 	}
 }
