@@ -51,7 +51,7 @@ func TestScript_StopsWhenItsOldKeysDoNotFit(t *testing.T) {
 	spin := fmt.Sprintf("for n = 0, %d do redis.call('EXISTS', n) end while true do end", keys-1)
 	testutil.Eventually(t, "an interrupted script", func() error { // on a slow machine, its time limit can come first
 		_, err := nodetest.Exec(s, shop.Key, "eval", spin, "0")
-		if e, ok := errors.AsType[*session.Error](err); ok && strings.Contains(e.Message, "overwritten while it ran") {
+		if e, ok := errors.AsType[*session.Error](err); ok && strings.Contains(e.Message, "replaced while it ran") {
 			return nil
 		}
 		return fmt.Errorf("the script has ended with %v", err)

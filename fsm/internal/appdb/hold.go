@@ -23,7 +23,7 @@ const (
 
 func errRetainsTooMuch() error {
 	return session.Errorf(session.CodeOverloaded,
-		"the keys of the command were overwritten while it ran, and the node lacks the memory for both versions; "+
+		"the keys of the command were replaced while it ran, and the node lacks the memory for both versions; "+
 			"it had no effect")
 }
 
