@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+)
 
 // Quotas count live records, so the memory of removed ones must become available to other data. Each node packs its
 // pools on its own schedule. Neither a slot nor the replicated state changes.
@@ -18,9 +22,7 @@ type recordPool interface {
 	SpareBytes() int64
 	IsSparse() bool
 	PackNext()
-	BeginDefrag()
-	IsDefragRunning() bool
-	DefragNext()
+	Relocation() mem.Relocation
 }
 
 // recordPools lists the pools of sessions and users. A pool that is missing is never packed.

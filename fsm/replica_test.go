@@ -12,15 +12,17 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// One replica applies the whole log. The other loads its snapshot before each entry. Some of the states are also
-// restored from a backup.
+// One replica applies the whole log, and defragments all the time. The other loads its snapshot before each entry. Some
+// of the states are also restored from a backup.
 func TestReplicas_AgreeOnMixedFeatures(t *testing.T) {
 	t.Parallel()
 	for seed := range seeds() {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			options := fsm.Options{RemovalsPerEntry: 1 + int(seed%4), Events: true, Self: firstNode}
-			l := newLog(t, options)
+			defragmenting := options
+			defragmenting.HeapGapBytes = alwaysFragmented
+			l := newLog(t, defragmenting)
 			x, replica := newMixer(l, seed), fsm.New(options)
 			mostSessions := 0
 			for range 300 {

@@ -217,6 +217,7 @@ func (s *state) discardContent(discard func()) {
 	discard()
 	s.discardedBytes += retained - s.retainedBytes()
 	s.compaction = compaction{}
+	s.relocations = nil
 }
 
 // cancelSnapshots cancels all running snapshots of a state that is being replaced.

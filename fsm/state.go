@@ -35,6 +35,7 @@ type state struct {
 	holds          []*snapshotHold      // of the snapshots that were running when the last entry began, or began since
 	discardedBytes int64                // see discardContent
 	compaction     compaction
+	relocations    []mem.Relocation // that the running pass of defragmentation has left
 	evictionBudget evictionBudget
 	effects        entryEffects
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -21,6 +22,18 @@ type defragPass struct {
 // BeginDefrag starts a pass that moves the plain keys to new memory; see keyspace.Relocate.
 func (t *Table) BeginDefrag() {
 	t.defrag = defragPass{applications: slices.Collect(maps.Keys(t.applications)), end: math.MaxInt}
+}
+
+// Relocations implements table.Relocator, for all but the plain keys.
+func (t *Table) Relocations() []mem.Relocation {
+	all := slices.Concat(t.tombstones.Relocations(), t.bans.Relocations())
+	for a := range t.All() {
+		all = append(all, mem.TreeRelocation(a.anonymous.probationary), mem.TreeRelocation(a.anonymous.reused))
+	}
+	for _, g := range t.groups {
+		all = append(all, mem.TreeRelocation(g.sessions))
+	}
+	return all
 }
 
 // IsDefragRunning reports whether a pass has begun and not ended.
@@ -46,6 +59,9 @@ func (t *Table) Defrag(limit keyspace.Work) (work keyspace.Work) {
 func (t *Table) relocateNextKey(a *Application) keyspace.Work {
 	p := &t.defrag
 	db := &a.databases[p.db]
+	if p.hash == (session.KeyHash{}) {
+		db.BeginRelocation()
+	}
 	it := db.FirstFrom(p.hash)
 	if it == nil {
 		*p = defragPass{applications: p.applications, db: p.db + 1, end: math.MaxInt}

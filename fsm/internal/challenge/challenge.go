@@ -11,6 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/fsm/internal/seal"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
@@ -156,6 +157,9 @@ func (t *Table) Expire() {
 		t.secrets = t.secrets[1:]
 	}
 }
+
+// Relocations implements table.Relocator.
+func (t *Table) Relocations() []mem.Relocation { return []mem.Relocation{t.used.Relocation()} }
 
 // Freeze implements table.Table.
 func (t *Table) Freeze(h *fsmpb.SnapshotHeader) []table.Section {

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -75,6 +76,9 @@ func (t *Table) Put(r *Request, seq uint64) {
 
 // Expire implements table.Expirer.
 func (t *Table) Expire() { t.records.Expire(t.env.ClockMS) }
+
+// Relocations implements table.Relocator.
+func (t *Table) Relocations() []mem.Relocation { return []mem.Relocation{t.records.Relocation()} }
 
 // Freeze implements table.Table.
 func (t *Table) Freeze(*fsmpb.SnapshotHeader) []table.Section {

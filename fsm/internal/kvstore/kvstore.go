@@ -150,6 +150,14 @@ func (t *Table) FirstFrom(start [32]byte) *Item {
 // All iterates over all items in hash order.
 func (t *Table) All() iter.Seq[*Item] { return t.AllFrom([32]byte{}) }
 
+// BeginRelocation makes the next Put of each item move the nodes of the indexes that lead to it to new memory.
+func (t *Table) BeginRelocation() {
+	if t.buckets != nil {
+		t.buckets.Clone() // from now on, a write copies each node on its path once
+		t.expiries.Clone()
+	}
+}
+
 // Freeze returns All for the current content, in constant time. It must not run concurrently with Put; the result may.
 func (t *Table) Freeze() iter.Seq[*Item] {
 	var frozen Table

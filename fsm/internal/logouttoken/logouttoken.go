@@ -4,6 +4,7 @@ package logouttoken
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -54,6 +55,9 @@ func (t *Table) Expire() { t.used.Expire(t.env.ClockMS) }
 
 // Clear implements table.Clearer.
 func (t *Table) Clear() { t.used = table.NewMap[struct{}](t.env, ttlmap.ByExpiry) }
+
+// Relocations implements table.Relocator.
+func (t *Table) Relocations() []mem.Relocation { return []mem.Relocation{t.used.Relocation()} }
 
 // Freeze implements table.Table.
 func (t *Table) Freeze(*fsmpb.SnapshotHeader) []table.Section {

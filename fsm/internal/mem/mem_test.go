@@ -196,6 +196,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 	shared := uint64(0)
 	var frozenThen FrozenArray[uint32, uint64]
 	var then map[uint32]uint64
+	relocate := r.Relocation()
 	for step := uint64(1); step < 60_000; step++ {
 		if step%1000 == 0 {
 			shared++
@@ -209,10 +210,8 @@ func TestRecords_MatchesMap(t *testing.T) {
 		switch n := random.IntN(100); {
 		case n < 20:
 			r.PackNext()
-		case n < 30 && r.IsDefragRunning():
-			r.DefragNext()
-		case n == 30 && !r.IsDefragRunning():
-			r.BeginDefrag()
+		case n < 30 && !relocate():
+			relocate = r.Relocation()
 		}
 		// It grows to thousands and shrinks to few, again and again.
 		if grows := step/10_000%2 == 0; random.IntN(10) < 7 == grows || len(want) == 0 {

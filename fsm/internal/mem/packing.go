@@ -9,8 +9,6 @@ const (
 	minSpareRecords = 1024
 	// maxSkippedChunks bounds the search of one PackNext.
 	maxSkippedChunks = 64
-	// A pool that has lost less than this part of its records has left few gaps in Go's heap.
-	shrunkPart = 16
 )
 
 func (r *Pool[S, T]) spareRecords() int { return r.allocated - r.places.total }
@@ -38,23 +36,6 @@ func (r *Pool[S, T]) PackNext() {
 			return
 		}
 	}
-}
-
-// BeginDefrag starts a pass that moves every chunk, if the pool has shrunk. Go never moves an object, so the remaining
-// chunks would keep the spans of the freed ones in use.
-func (r *Pool[S, T]) BeginDefrag() {
-	if r.places.total < int(r.Len-r.Len/shrunkPart) {
-		r.defragEnd = uint32(len(r.chunks))
-	}
-}
-
-// IsDefragRunning reports whether a pass has begun and not ended.
-func (r *Pool[S, T]) IsDefragRunning() bool { return r.defragEnd > 0 }
-
-// DefragNext packs the next chunk of a running pass.
-func (r *Pool[S, T]) DefragNext() {
-	r.defragEnd--
-	r.packChunk(r.defragEnd)
 }
 
 func (r *Pool[S, T]) packChunk(index uint32) {

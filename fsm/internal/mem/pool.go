@@ -11,7 +11,6 @@ type Pool[S Slot, T any] struct {
 	attached []ParallelArray
 
 	lastPacked uint32 // the chunk that PackNext visited last
-	defragEnd  uint32 // the chunks before it await DefragNext
 }
 
 // ParallelArray is an *Array of any type.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -37,6 +38,9 @@ func (t *Table) Has(user string) bool {
 
 // Expire implements table.Expirer.
 func (t *Table) Expire() { t.names.Expire(t.env.ClockMS) }
+
+// Relocations implements table.Relocator.
+func (t *Table) Relocations() []mem.Relocation { return []mem.Relocation{t.names.Relocation()} }
 
 // Freeze implements table.Table.
 func (t *Table) Freeze(*fsmpb.SnapshotHeader) []table.Section {

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -53,6 +54,16 @@ func (r *Registry) Clear() {
 	for _, c := range r.clearers {
 		c.Clear()
 	}
+}
+
+// Relocations returns those of each Relocator.
+func (r *Registry) Relocations() (all []mem.Relocation) {
+	for _, t := range r.tables {
+		if relocator, ok := t.(Relocator); ok {
+			all = append(all, relocator.Relocations()...)
+		}
+	}
+	return all
 }
 
 // Freeze freezes all tables, and returns all their sections.

@@ -51,6 +51,12 @@ type Clearer interface {
 	Clear()
 }
 
+// Relocator is a Table that can have thousands of small objects on Go's heap.
+type Relocator interface {
+	// Relocations returns those of all its structures, for one pass of defragmentation.
+	Relocations() []mem.Relocation
+}
+
 // SetCount sets a count as the payload of a result.
 func SetCount(r *fsmpb.Result, n uint64) { r.Payload = &fsmpb.Result_Count{Count: n} }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -68,6 +69,11 @@ func (t *Table) Apply(c *fsmpb.Command, r *fsmpb.Result) (bool, *session.Error) 
 func (t *Table) Expire() {
 	t.counters.Expire(t.env.ClockMS)
 	t.knownNetworks.Expire(t.env.ClockMS)
+}
+
+// Relocations implements table.Relocator.
+func (t *Table) Relocations() []mem.Relocation {
+	return []mem.Relocation{t.counters.Relocation(), t.knownNetworks.Relocation()}
 }
 
 // Freeze implements table.Table.

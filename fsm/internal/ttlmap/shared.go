@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 )
 
 // Shared holds one Map for each owner, under a common limit. An owner may use all the room that the others leave. At
@@ -108,6 +110,14 @@ func (s *Shared[V]) Expire(nowMS int64) {
 	if s.len < before {
 		s.shares = slices.DeleteFunc(s.shares, func(h share[V]) bool { return h.entries.Len() == 0 })
 	}
+}
+
+// Relocations returns Map.Relocation of each owner.
+func (s *Shared[V]) Relocations() (all []mem.Relocation) {
+	for _, h := range s.shares {
+		all = append(all, h.entries.Relocation())
+	}
+	return all
 }
 
 // OwnedEntry is an entry of a Shared.

@@ -63,6 +63,9 @@ func New[V any](order EvictionOrder, hasher mem.Hasher, snapshotGen *uint64) *Ma
 // Len returns the number of entries, including expired ones.
 func (m *Map[V]) Len() int { return len(m.heap) }
 
+// Relocation moves the entries. It counts as a write.
+func (m *Map[V]) Relocation() mem.Relocation { return m.entries.Relocation() }
+
 func (m *Map[V]) find(key Key) (slot uint32) {
 	if len(m.heap) == 0 {
 		return 0
