@@ -35,6 +35,9 @@ func TestLimits_EvictAnonymousFirst(t *testing.T) {
 	a.wantText(8, "")
 	save(10, "dora", "shop/dora") // no anonymous session is left
 	a.wantText(3, "")
+	if got := a.usage().Incidents; len(got) != 1 || got[0].Kind != session.IncidentEvicted || got[0].Count != 5 {
+		t.Errorf("got the incidents %+v, want five evictions", got)
+	}
 	save(1, "late", "shop/ann")
 	a.wantText(1, "") // evicted for good
 }

@@ -69,6 +69,9 @@ func (s *state) evict(limit sessionLimit) {
 			s.removeEndedSession(slot)
 			continue
 		}
+		if limit.cause == CauseEvicted && s.sessions.at(slot).belongsToApplication() {
+			s.applications.CountEvictionAtLimit(sessionKeys{s}.describe(slot))
+		}
 		s.removeAndReport(slot, limit.cause)
 	}
 }

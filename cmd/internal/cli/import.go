@@ -68,9 +68,9 @@ imported again. A session that ended in Redis between two runs is deleted from H
 			s, err := importer.Run(c.Context(), o)
 			p.printImportSummary(&s, o.CheckpointFile)
 			if s.Evicted > 0 {
-				fmt.Fprintf(p.Stderr, "warning: the application's memory quota has evicted %s during the import. To copy "+
-					"them again, raise it (hydrastore app set NAME --max-memory), delete %s, and repeat the import before "+
-					"the application uses Hydrastore.\n", pluralize(s.Evicted, "key"), o.CheckpointFile)
+				fmt.Fprintf(p.Stderr, "warning: a memory quota or a session limit has evicted %s during the import; "+
+					"`hydrastore app show NAME` says which. To copy them again, raise it, delete %s, and repeat the "+
+					"import before the application uses Hydrastore.\n", pluralize(s.Evicted, "key"), o.CheckpointFile)
 			}
 			if err != nil {
 				return fmt.Errorf("%w (the import is incomplete: run it again to continue)", err)

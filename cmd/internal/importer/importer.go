@@ -60,7 +60,7 @@ type Summary struct {
 	TooLarge   int            // exceed the largest configurable size
 	Rejected   map[string]int // by Hydrastore, keyed by error message
 
-	// Evicted counts the keys that the application's memory quota has evicted during the run, imported or not.
+	// Evicted counts the keys that a memory quota or a session limit has evicted during the run, imported or not.
 	Evicted    int
 	NoSessions bool // the application has keys from Redis, but Hydrastore takes none of its keys for a session
 }

@@ -25,6 +25,11 @@ func (t *Table) countIncident(a *Application, kind session.IncidentKind, detail 
 	t.putInternalKey(a, incidentDatabase, name, encodeNumbers(count, uint64(t.env.ClockMS)))
 }
 
+// CountEvictionAtLimit counts a session key that a limit on the number of sessions is about to evict.
+func (t *Table) CountEvictionAtLimit(s Session) {
+	t.countIncident(t.applicationOf(s), session.IncidentEvicted, "at a session limit", 1)
+}
+
 func (t *Table) incidents(a *Application) (all []session.Incident) {
 	for it := range a.databases[incidentDatabase].All() {
 		kind, detail, _ := strings.Cut(it.Name, " ")
