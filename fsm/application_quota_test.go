@@ -256,20 +256,34 @@ func TestQuota_StopsTransactionThatRebuildsManyCopies(t *testing.T) {
 		a.done(operation("zadd", args...))
 	}
 	a.must(reportMemory(smallNodeBytes, ""))
-	cutCopies := func(name func(n int) string) fsm.DryRunResult {
+	dryRun := func(copyOf func(name string) []*fsmpb.Operation) fsm.DryRunResult {
 		var ops []*fsmpb.Operation
 		for n := range copies {
-			ops = append(ops, operation("copy", "original", name(n), "replace"),
-				operation("zremrangebyrank", name(n), "0", fmt.Sprint(members/10)))
+			ops = append(ops, copyOf(fmt.Sprint("copy", n))...)
 		}
 		return a.dryRunUnlocked(transaction(0, ops...))
 	}
-	one := cutCopies(func(int) string { return "copy" })
-	if one.Err != nil {
-		t.Fatalf("with one copy at a time: %v", one.Err)
+	copyTo := func(name string) *fsmpb.Operation { return operation("copy", "original", name, "replace") }
+	cut := func(name string) *fsmpb.Operation {
+		return operation("zremrangebyrank", name, "0", fmt.Sprint(members/10))
 	}
-	all := cutCopies(func(n int) string { return fmt.Sprint("copy", n) })
-	if !errors.Is(all.Err, fsm.ErrOutOfMemory) || all.Work > one.Work*3/4 {
-		t.Errorf("got %v after %d of %d units, want an early %v", all.Err, all.Work, one.Work, fsm.ErrOutOfMemory)
+	shared := dryRun(func(name string) []*fsmpb.Operation {
+		return []*fsmpb.Operation{copyTo(name), copyTo("temp"), cut("temp")}
+	})
+	if shared.Err != nil {
+		t.Fatalf("with one rebuilt copy at a time: %v", shared.Err)
+	}
+	for how, copyOf := range map[string]func(string) []*fsmpb.Operation{
+		"in place": func(name string) []*fsmpb.Operation { return []*fsmpb.Operation{copyTo(name), cut(name)} },
+		"renamed": func(name string) []*fsmpb.Operation {
+			return []*fsmpb.Operation{copyTo("temp"), cut("temp"), operation("rename", "temp", name)}
+		},
+		"copied": func(name string) []*fsmpb.Operation {
+			return []*fsmpb.Operation{copyTo("temp"), cut("temp"), operation("copy", "temp", name)}
+		},
+	} {
+		if d := dryRun(copyOf); !errors.Is(d.Err, fsm.ErrOutOfMemory) || d.Work >= shared.Work {
+			t.Errorf("%s: got %v after %d of %d units, want an early OOM", how, d.Err, d.Work, shared.Work)
+		}
 	}
 }

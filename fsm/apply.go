@@ -60,6 +60,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	m.measureHeapGaps(out.Work)
 	m.compactionLimit = compactionLimit(out.Work, len(data))
 	out.Work += m.defragment(out.Work, elapsed) + compactionWork
+	s.applications.BoundHolds(m.isMemoryShort)
 	return out, nil
 }
 
@@ -120,6 +121,7 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 			}
 			m.publishSummary()
 		})
+		s.applications.BoundHolds(m.isMemoryShort)
 		commands, results = commands[n:], results[n:]
 	}
 }

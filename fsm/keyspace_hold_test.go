@@ -31,35 +31,60 @@ func existsOfLargeKeys() *fsmpb.Operation {
 	return operation("exists", names...)
 }
 
+// readBesideChanges returns the error of a slow read of the large keys, during which change is applied to each. The
+// node has that much memory.
+func (a *shop) readBesideChanges(change string, nodeBytes int64) error {
+	tx := transaction(0, existsOfLargeKeys(), a.slowScan())
+	a.must(reportMemory(nodeBytes, ""))
+	options := fsm.LocalRunOptions{Key: keyOf(0), Checkpoint: sync.OnceFunc(func() { a.doForLargeKeys(change) })}
+	return a.m.DryRunUnlocked(a.t.Context(), options, tx).Err
+}
+
 func TestDryRunUnlocked_IsInterruptedIfItRetainsTooMuch(t *testing.T) {
 	t.Parallel()
-	const setString = "setrange large%d 999999 x"
-	element := strings.Repeat("x", 999_999)
 	for name, c := range map[string]struct {
-		store, change string
-		nodeBytes     int64
-		want          session.Code
+		change    string
+		nodeBytes int64
+		want      session.Code
 	}{
-		"overwritten strings": {setString, "setrange large%d 0 y", smallNodeBytes, session.CodeOverloaded},
-		"deleted keys":        {setString, "del large%d", smallNodeBytes, session.CodeOverloaded},
-		"flush":               {setString, "flushdb", smallNodeBytes, session.CodeOverloaded},
-		"overwritten elements": {
-			"rpush large%d " + element, "lset large%d 0 " + element, smallNodeBytes, session.CodeOverloaded,
-		},
-		"small changes": {"rpush large%d y " + element, "lset large%d 0 z", smallNodeBytes, ""},
-		"other keys":    {setString, "setrange other 0 %d", smallNodeBytes, ""},
-		"free memory":   {setString, "setrange large%d 0 y", 1 << 30, ""},
+		"overwritten keys": {"setrange large%d 0 y", smallNodeBytes, session.CodeOverloaded},
+		"deleted keys":     {"del large%d", smallNodeBytes, session.CodeOverloaded},
+		"flush":            {"flushdb", smallNodeBytes, session.CodeOverloaded},
+		"other keys":       {"setrange other 0 %d", smallNodeBytes, ""},
+		"free memory":      {"setrange large%d 0 y", 1 << 30, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := newShop(t, fsm.Options{})
-			a.doForLargeKeys(c.store)
+			a.doForLargeKeys("setrange large%d 999999 x")
 			a.doAll("setrange other 999999 x")
-			tx := transaction(0, existsOfLargeKeys(), a.slowScan())
-			a.must(reportMemory(c.nodeBytes, ""))
-			options := fsm.LocalRunOptions{Key: keyOf(0), Checkpoint: sync.OnceFunc(func() { a.doForLargeKeys(c.change) })}
-			if d := a.m.DryRunUnlocked(t.Context(), options, tx); session.CodeOf(d.Err) != c.want {
-				t.Errorf("got %v, want the code %q", d.Err, c.want)
+			if err := a.readBesideChanges(c.change, c.nodeBytes); session.CodeOf(err) != c.want {
+				t.Errorf("got %v, want the code %q", err, c.want)
+			}
+		})
+	}
+}
+
+// Apply cannot tell whether an edit replaces elements that the read has, or those of an earlier edit.
+func TestDryRunUnlocked_IsInterruptedByEditsOnlyIfMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	element := strings.Repeat("x", 999_999)
+	for name, c := range map[string]struct {
+		change  string
+		isShort bool
+		want    session.Code
+	}{
+		"large edits":           {"lset large%d 1 " + element, true, session.CodeOverloaded},
+		"large edits with room": {"lset large%d 1 " + element, false, ""},
+		"small edits":           {"lset large%d 0 z", true, ""},
+		"removals with room":    {"ltrim large%d 0 0", false, session.CodeOverloaded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := newShop(t, fsm.Options{IsMemoryShort: func() bool { return c.isShort }})
+			a.doForLargeKeys("rpush large%d y " + element)
+			if err := a.readBesideChanges(c.change, smallNodeBytes); session.CodeOf(err) != c.want {
+				t.Errorf("got %v, want the code %q", err, c.want)
 			}
 		})
 	}

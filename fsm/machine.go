@@ -41,6 +41,9 @@ type Options struct {
 	// HeapBytes returns the size of all objects in Go's heap. It corrects the estimate of what a snapshot retains, which
 	// is too high for values that COPY has shared. The state does not depend on it. nil = the estimate counts.
 	HeapBytes func() int64
+	// IsMemoryShort reports whether the live objects leave little of the process's memory limit. Apply then interrupts
+	// the reads of large collections that it has edited often. The state does not depend on it. nil = never.
+	IsMemoryShort func() bool
 	// Now measures how long Apply waits for readers, so that it can keep the state's lock equally long. It also measures
 	// the waits for a snapshot, and pauses. The state does not depend on it. It must be safe for concurrent use. nil =
 	// time stands still, and Apply releases the lock after each slice.
@@ -69,6 +72,7 @@ type Machine struct {
 	self             func() string
 	heapGapBytes     func() int64 // may be nil
 	heapBytes        func() int64 // may be nil
+	isMemoryShort    func() bool
 	gcCycles         func() uint64
 	heapGaps         heapGaps
 	compactionLimit  keyspace.Work                   // for the growth in the previous entry
@@ -96,6 +100,7 @@ func New(o Options) *Machine {
 		self:             o.Self,
 		heapGapBytes:     o.HeapGapBytes,
 		heapBytes:        o.HeapBytes,
+		isMemoryShort:    o.IsMemoryShort,
 		gcCycles:         o.GCCycles,
 		now:              o.Now,
 		after:            o.After,
@@ -111,6 +116,9 @@ func New(o Options) *Machine {
 	}
 	if m.gcCycles == nil {
 		m.gcCycles = func() uint64 { return 0 }
+	}
+	if m.isMemoryShort == nil {
+		m.isMemoryShort = func() bool { return false }
 	}
 	if m.now == nil {
 		m.now = func() time.Time { return time.Time{} }

@@ -18,6 +18,12 @@ func gcCycles() uint64 { return memstats.Read().GCCycles }
 // heapBytes implements fsm.Options.HeapBytes.
 func heapBytes() int64 { return memstats.Read().ObjectBytes }
 
+// minSpareBytes is about what a busy node allocates during one garbage collection, which measures the live objects.
+const minSpareBytes = 48 << 20
+
+// isMemoryShort implements fsm.Options.IsMemoryShort.
+func isMemoryShort() bool { return memstats.Read().SpareBytes() < minSpareBytes }
+
 // CriticalHeapGapBytes is fsm.Machine.CriticalHeapGapBytes.
 func (n *Node) CriticalHeapGapBytes() int64 { return n.fsm.CriticalHeapGapBytes() }
 

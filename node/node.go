@@ -69,7 +69,7 @@ func New(c Config) (*Node, error) {
 	n := &Node{config: c, logger: c.Logger}
 	n.fsm = fsm.New(fsm.Options{
 		HashSeed: binary.NativeEndian.Uint64(seed[:]), Events: true,
-		HeapGapBytes: c.HeapGapBytes, GCCycles: gcCycles, HeapBytes: c.HeapBytes,
+		HeapGapBytes: c.HeapGapBytes, GCCycles: gcCycles, HeapBytes: c.HeapBytes, IsMemoryShort: isMemoryShort,
 		Awaited: func(term uint64, origin string, incarnation uint64) bool {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},

@@ -66,9 +66,6 @@ const (
 // CopyCost returns the cost of allocating and copying bytes once.
 func CopyCost(bytes int) Work { return Work(bytes) / 2 }
 
-// MaxCopiedBytes is the inverse of CopyCost.
-func MaxCopiedBytes(w Work) int64 { return 2 * int64(w) }
-
 // compareCost returns the cost of comparing two strings, the shorter of which has the given length.
 func compareCost(bytes int) Work { return Work(bytes) / 8 }
 

@@ -105,7 +105,7 @@ func (o *overlay) commitKey(k *txKey) {
 		t.putPlainKey(o.app, k.db, &kvstore.Item{Hash: k.hash, Name: strings.Clone(k.name), Entry: k.Entry})
 		o.countOverwrittenElements(k)
 		o.countFreedElements(k)
-		o.countOverwriteForHolds(k)
+		o.countEditForHolds(k)
 	} else if k.item != nil {
 		t.deletePlainKey(o.app, k.db, k.hash)
 	}

@@ -86,6 +86,7 @@ func (d database) Put(key string, e keyspace.Entry) {
 		k.hasRelativeExpiry = d.setsRelativeExpiry()
 	}
 	d.write(k, key, e)
+	d.countBuiltBytes(k)
 }
 
 // keepsValue reports whether the running command changes at most the TTL of a key that it writes.
@@ -147,6 +148,7 @@ func (d database) Rename(from, to string) {
 	d.write(target, to, source.Entry)
 	target.owner, target.unreadable = source.owner, source.hasUnknownOwner()
 	target.unparsed = source.isUnparsedSource()
+	target.builtBytes = source.builtBytes
 	target.renewed, target.continues = source.renewed, source.continues
 	target.hasRelativeExpiry = source.hasRelativeExpiry
 	source.clear()

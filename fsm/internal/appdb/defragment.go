@@ -51,7 +51,6 @@ func (t *Table) Defrag(limit keyspace.Work) (work keyspace.Work) {
 		}
 		work += t.relocateNextKey(a)
 	}
-	t.boundHolds()
 	return work
 }
 
@@ -74,7 +73,7 @@ func (t *Table) relocateNextKey(a *Application) keyspace.Work {
 	relocated := *it
 	relocated.Name, relocated.Value = strings.Clone(it.Name), value
 	db.Put(&relocated)
-	t.holds.countWrite(a, keyID{p.db, it.Hash}, keyspace.MaxCopiedBytes(work))
+	t.holds.countWrite(a, keyID{p.db, it.Hash}, keyChange{editedBytes: maxAllocatedBytes(work)})
 	p.end = end
 	if end == 0 {
 		p.advancePastKey()

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,9 +18,9 @@ import (
 const (
 	// minHeldBytes of plain keys make a run worth tracking. A node has only a few slots for such runs.
 	minHeldBytes = 4 << 20
-	// All runs together may retain minRetainedBytes plus freeBudgetPart of the unused budget. Snapshots use the rest.
-	minRetainedBytes = maxMemoryBytes
-	freeBudgetPart   = 2
+	// All runs together may retain baseRetentionBytes plus freeBudgetPart of the unused budget. Snapshots use the rest.
+	baseRetentionBytes = maxMemoryBytes
+	freeBudgetPart     = 2
 )
 
 func errRetainsTooMuch() error {
@@ -27,27 +29,43 @@ func errRetainsTooMuch() error {
 			"it had no effect")
 }
 
+// heldKey is the part of a key that a run may still share with the state.
+type heldKey struct {
+	bytes int64
+	// editedBytes is the part of bytes that edits of a collection may have replaced. It is far too high if they keep
+	// changing the same elements.
+	editedBytes int64
+}
+
 // hold is what one run keeps in memory.
 type hold struct {
 	app           *Application
 	isInterrupted atomic.Bool
 
 	// Guarded by holds.mu.
-	shared        [databaseCount]map[session.KeyHash]int64 // the bytes of each key that the state may still share
-	retainedBytes int64                                    // that the state no longer shares
-	onInterrupt   func(error)                              // may be nil
+	keys          [databaseCount]map[session.KeyHash]heldKey
+	replacedBytes int64       // that the state no longer has
+	editedBytes   int64       // the sum over keys
+	onInterrupt   func(error) // may be nil
 }
 
-// retain moves up to that many bytes of a key from shared to retainedBytes.
-func (h *hold) retain(id keyID, bytes int64) {
-	shared := h.shared[id.db][id.hash]
-	if shared == 0 {
+// keyChange bounds what a write has done to the memory of a key.
+type keyChange struct{ replacedBytes, editedBytes int64 }
+
+func (h *hold) count(id keyID, c keyChange) {
+	before, isHeld := h.keys[id.db][id.hash]
+	if !isHeld {
 		return
 	}
-	bytes = min(bytes, shared)
-	h.shared[id.db][id.hash] = shared - bytes
-	h.retainedBytes += bytes
+	after := heldKey{bytes: max(0, before.bytes-c.replacedBytes)}
+	after.editedBytes = min(before.editedBytes+c.editedBytes, after.bytes)
+	h.keys[id.db][id.hash] = after
+	h.replacedBytes += before.bytes - after.bytes
+	h.editedBytes += after.editedBytes - before.editedBytes
 }
+
+func (h *hold) minRetainedBytes() int64 { return h.replacedBytes }
+func (h *hold) maxRetainedBytes() int64 { return h.replacedBytes + h.editedBytes }
 
 func (h *hold) interrupt() {
 	h.isInterrupted.Store(true)
@@ -81,20 +99,19 @@ func (hs *holds) addKeys(h *hold, keys ...*txKey) {
 		if k.item == nil {
 			continue
 		}
-		if h.shared[k.db] == nil {
-			h.shared[k.db] = map[session.KeyHash]int64{}
+		if h.keys[k.db] == nil {
+			h.keys[k.db] = map[session.KeyHash]heldKey{}
 		}
-		h.shared[k.db][k.hash] = k.item.Size()
+		h.keys[k.db][k.hash] = heldKey{bytes: k.item.Size()}
 	}
 }
 
-// countWrite records that the state has replaced up to that many bytes of a key.
-func (hs *holds) countWrite(a *Application, id keyID, bytes int64) {
+func (hs *holds) countWrite(a *Application, id keyID, c keyChange) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	for _, h := range hs.active {
 		if h.app == a {
-			h.retain(id, bytes)
+			h.count(id, c)
 		}
 	}
 }
@@ -107,31 +124,33 @@ func (hs *holds) countFlush(a *Application, db int) {
 		if h.app != a {
 			continue
 		}
-		for _, bytes := range h.shared[db] {
-			h.retainedBytes += bytes
+		for _, k := range h.keys[db] {
+			h.replacedBytes += k.bytes
+			h.editedBytes -= k.editedBytes
 		}
-		h.shared[db] = nil
+		h.keys[db] = nil
 	}
 }
 
-// retainedBytes counts a version once for each run that has it.
-func (hs *holds) retainedBytes() (bytes int64) {
+// exceed reports whether the runs retain more than limitBytes by a measure. A version counts once for each run.
+func (hs *holds) exceed(limitBytes int64, bytesOf func(*hold) int64) bool {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
+	var bytes int64
 	for _, h := range hs.active {
-		bytes += h.retainedBytes
+		bytes += bytesOf(h)
 	}
-	return bytes
+	return bytes > limitBytes
 }
 
-// interruptLargest ends the run that retains most, if there is one.
-func (hs *holds) interruptLargest() {
+// interruptLargest ends the run that retains most by a measure, if there is one.
+func (hs *holds) interruptLargest(bytesOf func(*hold) int64) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	if len(hs.active) == 0 {
 		return
 	}
-	slices.SortFunc(hs.active, func(a, b *hold) int { return cmp.Compare(b.retainedBytes, a.retainedBytes) })
+	slices.SortFunc(hs.active, func(a, b *hold) int { return cmp.Compare(bytesOf(b), bytesOf(a)) })
 	hs.active[0].interrupt()
 	hs.active = slices.Delete(hs.active, 0, 1)
 }
@@ -146,14 +165,20 @@ func (t *Table) InterruptRuns() {
 	t.holds.active = nil
 }
 
-// boundHolds must follow the changes that can make the state or the old versions grow.
-func (t *Table) boundHolds() {
-	if t.budget.Bytes() == 0 || t.holds.retainedBytes() <= minRetainedBytes {
+// BoundHolds interrupts runs until their old versions fit. It must follow the changes that can make those or the state
+// grow. isMemoryShort measures the process, and decides whether the estimate for edited collections counts.
+func (t *Table) BoundHolds(isMemoryShort func() bool) {
+	if t.budget.Bytes() == 0 || !t.holds.exceed(baseRetentionBytes, (*hold).maxRetainedBytes) {
 		return
 	}
 	freeBytes := max(0, t.budget.Bytes()-t.MemoryBytes().Total)
-	for t.holds.retainedBytes() > minRetainedBytes+freeBytes/freeBudgetPart {
-		t.holds.interruptLargest()
+	limitBytes := baseRetentionBytes + freeBytes/freeBudgetPart
+	bytesOf := (*hold).minRetainedBytes
+	if isMemoryShort() {
+		bytesOf = (*hold).maxRetainedBytes
+	}
+	for t.holds.exceed(limitBytes, bytesOf) {
+		t.holds.interruptLargest(bytesOf)
 	}
 }
 
@@ -197,12 +222,20 @@ func (o *overlay) checkHold() error {
 	return nil
 }
 
-// countOverwriteForHolds counts the elements and tree nodes of a collection that the transaction may have replaced,
-// like countOverwrittenElements.
-func (o *overlay) countOverwriteForHolds(k *txKey) {
-	bytes := k.item.Size()
-	if !k.wasCleared {
-		bytes = min(bytes, int64(o.work)) // copying a leaf or storing an element costs about a unit for each byte, or more
+// changeByPut returns what replacing old, which may be nil, with it does at least.
+func changeByPut(old, it *kvstore.Item) keyChange {
+	if old == nil || it.Value == nil || it.Value.Type() == keyspace.TypeString {
+		return keyChange{replacedBytes: old.Size()}
 	}
-	o.t.holds.countWrite(o.app, k.keyID, bytes)
+	return keyChange{replacedBytes: max(0, old.Size()-it.Size())}
+}
+
+// countEditForHolds counts the elements and tree nodes of a collection that the transaction may have replaced, which
+// changeByPut cannot see.
+func (o *overlay) countEditForHolds(k *txKey) {
+	change := keyChange{editedBytes: maxAllocatedBytes(o.work)}
+	if k.wasCleared {
+		change = keyChange{replacedBytes: k.item.Size()}
+	}
+	o.t.holds.countWrite(o.app, k.keyID, change)
 }

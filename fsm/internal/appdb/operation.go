@@ -41,7 +41,7 @@ func (o *overlay) execute(op *fsmpb.Operation) (reply keyspace.Reply) {
 	if o.Charge(argumentsCost(op)) != nil {
 		return keyspace.Reply{}
 	}
-	o.operationState = operationState{op: op, command: keyspace.Lookup(op.Name), hints: op.Hints}
+	o.operationState = operationState{op: op, command: keyspace.Lookup(op.Name), hints: op.Hints, startWork: o.work}
 	d := database{o, int(op.Db)}
 	if o.command == nil {
 		o.args = argumentsOf(op)
@@ -55,7 +55,7 @@ func (o *overlay) execute(op *fsmpb.Operation) (reply keyspace.Reply) {
 		o.args = argumentsOf(op)
 		reply = o.newReply(runCommand(o.command, tx, o.args))
 	})
-	o.checkGrowthSoFar()
+	o.checkBuiltBytes()
 	if o.isSuppressed && o.isUpdateOnly() {
 		return keyspace.Reply{Kind: keyspace.KindNull}
 	}

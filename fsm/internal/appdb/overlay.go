@@ -55,7 +55,7 @@ type txState struct {
 	tx           *fsmpb.Transaction
 	work         keyspace.Work
 	evictionWork keyspace.Work
-	checkedWork  keyspace.Work // at the last checkGrowthSoFar
+	checkedWork  keyspace.Work // at the last checkBuiltBytes
 	memoryBytes  int
 	err          error // rejects the whole transaction
 	entropy      *rand.ChaCha8
@@ -74,6 +74,7 @@ type operationState struct {
 	op           *fsmpb.Operation
 	command      *keyspace.Command // nil for an internal operation
 	args         []string
+	startWork    keyspace.Work      // of the transaction before the command ran
 	hints        []*fsmpb.OwnerHint // that it has not used yet
 	sessionKeys  map[string]bool    // the names of op.SessionKeys, if there are many; see isSessionKey
 	source       *txKey             // the first existing key that it has read
@@ -86,7 +87,8 @@ type txKey struct {
 	keyspace.Entry
 	isSession  bool // otherwise it is a plain key
 	dirty      bool
-	wasCleared bool // so its value need not share anything with the stored one
+	wasCleared bool  // so its value need not share anything with the stored one
+	builtBytes int64 // bounds the memory that the transaction has allocated for its value
 
 	// The key's stored content before the transaction: a plain key (item) or a session. At most one is set.
 	item    *kvstore.Item
@@ -128,6 +130,7 @@ func (k *txKey) clear() {
 	}
 	k.Entry = keyspace.Entry{}
 	k.wasCleared = true
+	k.builtBytes = 0
 	k.owner = ""
 	k.unreadable = false
 	k.unparsed = false

@@ -28,7 +28,7 @@ func (t *Table) putPlainKey(a *Application, db int, it *kvstore.Item) {
 	shared := t.sharedWithSnapshot(a, db)
 	old := a.databases[db].Put(it)
 	a.freedBytes += bytesFreedByPut(old, it)
-	t.holds.countWrite(a, keyID{db, it.Hash}, bytesReplacedByPut(old, it))
+	t.holds.countWrite(a, keyID{db, it.Hash}, changeByPut(old, it))
 	if shared != nil {
 		t.retention.countWrite(shared, old, it)
 	}

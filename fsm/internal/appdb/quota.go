@@ -198,27 +198,6 @@ func (o *overlay) addGrowthOf(k *txKey, g *memoryGrowth) {
 	}
 }
 
-const (
-	// growthCheckWork is the work between two checks of a running transaction's growth. It can allocate about 20 MB.
-	growthCheckWork keyspace.Work = 5_000_000
-	// maxExcessGrowthBytes leaves room for all that a transaction without COPY can store, which evictions may admit.
-	maxExcessGrowthBytes = maxMemoryBytes + maxMemoryBytes/2
-)
-
-// checkGrowthSoFar fails an expensive transaction whose plain keys already exceed the quota by far. It could otherwise
-// copy a large collection many times at no cost, and rebuild each copy before the commit rejects them all.
-func (o *overlay) checkGrowthSoFar() {
-	if o.err != nil || o.work-o.checkedWork < growthCheckWork {
-		return
-	}
-	o.checkedWork = o.work
-	quota := o.t.quota(o.t.memoryUse(), o.app)
-	freeBytes := max(0, quota-o.app.MemoryBytes())
-	if quota != 0 && o.memoryGrowth().plainKeys > freeBytes+maxExcessGrowthBytes {
-		o.fail(ErrOutOfMemory)
-	}
-}
-
 // shortage is the bytes by which a transaction would exceed a limit. One that was exceeded before, as after the quota
 // was lowered, only needs its usage not to increase.
 type shortage struct {

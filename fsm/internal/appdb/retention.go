@@ -78,21 +78,15 @@ func (r *keyRetention) countWrite(d *sharedDatabase, old, it *kvstore.Item) {
 		d.bucketBytes -= copied
 		r.retain(d, keyEntryBytes+copied)
 	}
-	retained := min(shared, bytesReplacedByPut(old, it))
+	retained := shared
+	if old != nil && it.Value != nil && it.Value.Type() != keyspace.TypeString { // they may share their other elements
+		retained = min(shared, max(0, old.Size()-it.Size())+elementPathBytes)
+	}
 	r.retain(d, retained)
 	d.keys[it.Hash] = shared - retained
 	if it.Value == nil {
 		delete(d.keys, it.Hash)
 	}
-}
-
-// bytesReplacedByPut estimates the memory of old, which may be nil, that it does not share. It cannot see elements that
-// were overwritten with others of the same size.
-func bytesReplacedByPut(old, it *kvstore.Item) int64 {
-	if old == nil || it.Value == nil || it.Value.Type() == keyspace.TypeString {
-		return old.Size()
-	}
-	return max(0, old.Size()-it.Size()) + elementPathBytes
 }
 
 // countFlush counts the removal of all keys of a database, which has the given bytes.

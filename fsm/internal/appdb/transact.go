@@ -37,7 +37,6 @@ func (t *Table) Transact(
 		o.maxWork = min(max(budget-work, 0), MaxWorkOf(tx))
 		out := o.runAndCommit(tx, c.Ticket, options.Lock)
 		work += o.work + o.evictionWork
-		t.boundHolds()
 		if out.Conflict {
 			result.Ticket = t.reserve(a, o.accessedKeys(), c.Ticket)
 			break
