@@ -2,12 +2,14 @@ package fsm_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -119,4 +121,28 @@ func TestScript_IsInterruptedIfItRetainsTooMuch(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Not parallel: it measures the heap.
+func TestScript_RetainsNoNeighboursOfItsKeys(t *testing.T) {
+	const keys, loaded, maxBytesPerKey = 24_000, 1000, 1000 // a bucket has about 2,500
+	a := newShop(t, fsm.Options{})
+	name := func(n int) string { return fmt.Sprintf("%064d", n) }
+	a.fill(func(n int) *fsmpb.Command { return ofShop(operation("set", name(n), name(n)), n) }, keys)
+	draft := a.m.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(0)})
+	draft.Begin(transaction(0), nil)
+	for n := range loaded {
+		if _, err := draft.RunUnrecorded(operation("get", name(n))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.doAll("flushdb")
+	retained := testutil.ReleasedBytes(func() {
+		draft.Close()
+		draft = nil
+	})
+	if retained > loaded*maxBytesPerKey {
+		t.Errorf("the script has retained %d bytes for each key, want at most %d", retained/loaded, maxBytesPerKey)
+	}
+	runtime.KeepAlive(a)
 }

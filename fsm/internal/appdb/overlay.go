@@ -188,6 +188,9 @@ func (o *overlay) loadKey(key namedKey) *txKey {
 	}
 	o.lateLoad = o.op != nil
 	if it := o.app.databases[k.db].Get(k.hash); it != nil && !o.isExpired(it) {
+		if o.lock != nil { // the run can outlast the bucket
+			it.Detach()
+		}
 		k.item, k.Entry = it, it.Entry
 	} else if k.isSelectable() {
 		o.loadSession(k)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/packed"
 )
 
 // A SCAN cursor below firstSessionCursor is the first four bytes of a plain key's hash. From there on it is an offset
@@ -123,7 +124,7 @@ func (sc *keyScan) matchCandidates() {
 	for _, key := range sc.candidates {
 		if sc.err == nil && sc.matches(key.name) && sc.Reserve(keyspace.ElementBytes+len(key.name)) == nil {
 			sc.charge(keyspace.CopyCost(len(key.name)))
-			sc.page = append(sc.page, key.name)
+			sc.page = append(sc.page, packed.Detach(key.name))
 		}
 	}
 	sc.candidates = sc.candidates[:0]

@@ -36,6 +36,17 @@ func (it *Item) Size() int64 {
 	return int64(itemOverhead + keyspace.AllocSize(it.Name) + it.Value.Size())
 }
 
+// Detach makes an item that a Table has returned stop sharing the memory of its bucket.
+func (it *Item) Detach() {
+	it.Name = packed.Detach(it.Name)
+	switch v := it.Value.(type) {
+	case keyspace.String:
+		it.Value = keyspace.String(packed.Detach(string(v)))
+	case keyspace.PackedValue:
+		it.Value = keyspace.PackedValue(packed.Detach(string(v)))
+	}
+}
+
 // Expired reports whether the item no longer exists at a time in Unix milliseconds.
 func (it *Item) Expired(now int64) bool { return it.ExpireAt != 0 && it.ExpireAt < now }
 
