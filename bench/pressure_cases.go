@@ -70,6 +70,7 @@ func pressureCases() []pressureCase {
 		{name: "slow-link-follower", connections: 8, noControl: true, distantMbps: 30, prepare: mediumWrites},
 		{name: "fragmentation", connections: 3, noControl: true, prepare: fragmentation},
 		{name: "session-fragmentation", connections: 1, noControl: true, prepare: sessionFragmentation},
+		{name: "retained-values", connections: 3, noControl: true, prepare: retainedValues},
 		{name: "held-replies", connections: overloadConnections, prepare: heldReplies},
 		{name: "unread-replies", connections: unreadConnections, withSockets: true, prepare: unreadReplies},
 		{name: "idle-connections", connections: 13_000, prepare: idleConnections},
@@ -386,6 +387,43 @@ func fillTinySessions(ctx context.Context, p *target) error {
 		}
 		return args
 	})
+}
+
+// retainedValues loads all plain keys for a slow read at one node, and overwrites them through the others.
+func retainedValues(ctx context.Context, p *target) (callerFactory, error) {
+	const keys, sessions = 100, 140
+	if err := p.setQuota(ctx, 600<<20); err != nil {
+		return nil, err
+	}
+	value := make([]byte, 1_000_000)
+	_, _ = rand.Read(value) // never fails
+	original := visit{user: 2 * bystanderSessions}.expressKey()
+	fill := []command{
+		{args: []any{"SADD", "text", strings.Repeat("a", 1_000_000)}}, {args: []any{"SET", original, string(value)}},
+	}
+	for n := range sessions {
+		fill = append(fill, command{args: []any{"COPY", original, fmt.Sprint(original, n)}})
+	}
+	exists := []any{"EXISTS"}
+	for key := range keys {
+		fill = append(fill, command{args: []any{"SETRANGE", key, 3_999_999, "x"}})
+		exists = append(exists, key)
+	}
+	scan := encodeCommand("SSCAN", "text", 0, "MATCH", "*"+strings.Repeat("a", 1000)+"b")
+	reads := pipelines(p, encodeCommand("MULTI"), encodeCommand(exists...), scan, encodeCommand("EXEC"))
+	var writes atomic.Int64
+	overwrite := func(int) []byte { return encodeCommand("SETRANGE", writes.Add(1)%keys, 0, "y") }
+	conn, err := p.dialRedis(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return func(nth int) *caller {
+		if nth == 0 {
+			return reads(nth)
+		}
+		return redisCaller(p, nth, 1, overwrite)
+	}, conn.send(ctx, fill, 0)
 }
 
 // watchesWithManyKeys runs transactions that each watch 15 of a million tiny sets.
