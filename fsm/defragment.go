@@ -22,7 +22,7 @@ const (
 	backlogTimePart = 4
 	// minDefragWork completes a pass even if little is written.
 	minDefragWork keyspace.Work = 250_000
-	// relocationWork is the work of one call of a mem.Relocation.
+	// relocationWork estimates the work of one call of a mem.Relocation.
 	relocationWork keyspace.Work = 1500
 )
 

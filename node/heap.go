@@ -18,7 +18,8 @@ func gcCycles() uint64 { return memstats.Read().GCCycles }
 // heapBytes implements fsm.Options.HeapBytes.
 func heapBytes() int64 { return memstats.Read().ObjectBytes }
 
-// minSpareBytes is about what a busy node allocates during one garbage collection, which measures the live objects.
+// minSpareBytes is a margin for what a node allocates until the next garbage collection has measured the live objects.
+// It is an estimate.
 const minSpareBytes = 48 << 20
 
 // isMemoryShort implements fsm.Options.IsMemoryShort.

@@ -65,7 +65,7 @@ const (
 	searchByteCost    keyspace.Work = 12   // in addition, to compress text that is full of short matches
 )
 
-// applicationVisitCost is for each application that a write examines while the budget is full.
+// applicationVisitCost is for each application that a write examines while the budget is full. It is an estimate.
 const applicationVisitCost keyspace.Work = 70
 
 // freeSearchBytes of each session have no searchByteCost, so that a batch of 1,000 ordinary sessions fits into MaxWork.

@@ -5,8 +5,8 @@ import "github.com/google/btree"
 // Go never moves an object, so the small objects of a large structure can keep many spans in use whose other objects
 // were freed. Their copies fill the gaps in a few spans.
 
-// Relocation moves the next few objects of a structure to new memory, and reports whether more are left. That takes
-// a microsecond or two. The structure may change between two calls. A running snapshot would retain the old objects.
+// Relocation moves the next few objects of a structure to new memory, and reports whether more are left. It copies a
+// few kilobytes. The structure may change between two calls. A running snapshot would retain the old objects.
 type Relocation func() (more bool)
 
 // Relocation invalidates pointers to records, as packing does.
