@@ -244,17 +244,23 @@ func TestReclaim_ChargesForApplicationsOnlyWhileBudgetIsShort(t *testing.T) {
 	}
 }
 
-func TestQuota_StopsTransactionThatRebuildsManyCopies(t *testing.T) {
-	t.Parallel()
-	const members, copies = 20_000, 40
-	a := newShop(t, fsm.Options{})
-	for first := 0; first < members; first += 1000 {
-		args := []string{"original"}
-		for n := first; n < first+1000; n++ {
+// addLongMembers adds members of 64 bytes, the longest that are stored in the leaves, to a sorted set.
+func (a *shop) addLongMembers(key string, count int) {
+	a.t.Helper()
+	for first := 0; first < count; first += 1000 {
+		args := []string{key}
+		for n := first; n < min(first+1000, count); n++ {
 			args = append(args, fmt.Sprint(n), fmt.Sprintf("%064d", n))
 		}
 		a.done(operation("zadd", args...))
 	}
+}
+
+func TestQuota_StopsTransactionThatRebuildsManyCopies(t *testing.T) {
+	t.Parallel()
+	const members, copies = 20_000, 40
+	a := newShop(t, fsm.Options{})
+	a.addLongMembers("original", members)
 	a.must(reportMemory(smallNodeBytes, ""))
 	dryRun := func(copyOf func(name string) []*fsmpb.Operation) fsm.DryRunResult {
 		var ops []*fsmpb.Operation

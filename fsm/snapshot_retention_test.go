@@ -118,6 +118,22 @@ func TestSnapshot_CountsLeavesOfScatteredEdits(t *testing.T) {
 	}
 }
 
+// The removal copies the whole index of names. The test is not parallel, because it measures the heap.
+func TestSnapshot_CountsIndexOfCutSortedSet(t *testing.T) {
+	const members = 50_000
+	a := newShop(t, fsm.Options{})
+	a.addLongMembers("ranking", members)
+	a.entries = nil
+	s := a.m.Snapshot()
+	defer s.Release()
+	heap, counted := testutil.LiveHeapBytes(), a.m.RetainedBytes()
+	a.doAll(fmt.Sprint("zremrangebyrank ranking 0 ", members/20))
+	heap, counted = testutil.LiveHeapBytes()-heap, a.m.RetainedBytes()-counted
+	if counted < heap || counted > 2*heap {
+		t.Errorf("the snapshot retains %d bytes, and %d are counted", heap, counted)
+	}
+}
+
 // It is not parallel, because it measures the heap.
 func TestSnapshot_CountsBucketsOfScatteredWrites(t *testing.T) {
 	const keys = 10_000

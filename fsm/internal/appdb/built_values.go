@@ -12,12 +12,23 @@ const (
 	maxExcessBuiltBytes = maxMemoryBytes + maxMemoryBytes/2
 )
 
-// countBuiltBytes follows a command's write of a key, whose value may derive from that of the command's source.
-func (o *overlay) countBuiltBytes(k *txKey) {
+// The bytes that a command can allocate for each unit of work. The removal of a range from a sorted set can copy its
+// whole index of names, at little cost for each member.
+const (
+	builtBytesPerWork = 2
+	cutBytesPerWork   = 4
+)
+
+// countBuiltBytes precedes a command's write of v to a key. v may derive from the value of the command's source.
+func (o *overlay) countBuiltBytes(k *txKey, v keyspace.Value) {
 	if o.source != nil {
 		k.builtBytes = max(k.builtBytes, o.source.builtBytes)
 	}
-	k.builtBytes += maxAllocatedBytes(o.work - o.startWork)
+	perWork := int64(builtBytesPerWork)
+	if v.Type() == keyspace.TypeSortedSet && k.Value != nil && v.Size() < k.Value.Size() {
+		perWork = cutBytesPerWork
+	}
+	k.builtBytes += perWork * int64(o.work-o.startWork)
 }
 
 // builtGrowth returns the part of a key's growth that may be new memory. The rest is shared with another key.

@@ -103,9 +103,7 @@ func (o *overlay) commitKey(k *txKey) {
 	}
 	if !k.isSession {
 		t.putPlainKey(o.app, k.db, &kvstore.Item{Hash: k.hash, Name: strings.Clone(k.name), Entry: k.Entry})
-		o.countOverwrittenElements(k)
-		o.countFreedElements(k)
-		o.countEditForHolds(k)
+		o.countEdit(k)
 	} else if k.item != nil {
 		t.deletePlainKey(o.app, k.db, k.hash)
 	}

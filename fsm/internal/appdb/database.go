@@ -85,8 +85,8 @@ func (d database) Put(key string, e keyspace.Entry) {
 		k.renewed = true
 		k.hasRelativeExpiry = d.setsRelativeExpiry()
 	}
+	d.countBuiltBytes(k, e.Value)
 	d.write(k, key, e)
-	d.countBuiltBytes(k)
 }
 
 // keepsValue reports whether the running command changes at most the TTL of a key that it writes.

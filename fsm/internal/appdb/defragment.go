@@ -73,7 +73,7 @@ func (t *Table) relocateNextKey(a *Application) keyspace.Work {
 	relocated := *it
 	relocated.Name, relocated.Value = strings.Clone(it.Name), value
 	db.Put(&relocated)
-	t.holds.countWrite(a, keyID{p.db, it.Hash}, keyChange{editedBytes: maxAllocatedBytes(work)})
+	t.holds.countWrite(a, keyID{p.db, it.Hash}, keyChange{editedBytes: builtBytesPerWork * int64(work)})
 	p.end = end
 	if end == 0 {
 		p.advancePastKey()

@@ -1,9 +1,6 @@
 package appdb
 
-import (
-	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
-	"github.com/hydrastore/hydrastore/internal/keyspace"
-)
+import "github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 
 // Each application counts the memory that its plain keys have freed, as an estimate of the gaps that it has left in
 // Go's heap. The counts differ between replicas, and only the applying goroutine uses them.
@@ -46,23 +43,16 @@ func (t *Table) ResetAllocatedBytes() {
 // bytesFreedByPut returns the memory that replacing old, which may be nil, with it frees. countFreedElements adds the
 // overwritten elements of a collection.
 func bytesFreedByPut(old, it *kvstore.Item) int64 {
-	switch {
-	case old == nil:
+	isOverwrite := old != nil && it.Value != nil && it.Value.Type() == old.Value.Type()
+	if isOverwrite && it.Size() == old.Size() { // the new value fills a gap
 		return 0
-	case it.Value == nil || it.Value.Type() != old.Value.Type():
-		return old.Size()
-	case it.Value.Type() == keyspace.TypeString && it.Size() != old.Size(): // otherwise the new value fills a gap
-		return old.Size()
 	}
-	return max(0, old.Size()-it.Size())
+	return changeByPut(old, it).replacedBytes
 }
 
 // countFreedElements counts the elements of a collection that the transaction may have replaced. Together, they are no
-// larger than its arguments and the memory that it has reserved.
+// larger than its arguments and the memory that it has reserved. A copied tree node fills the gap of the old one.
 func (o *overlay) countFreedElements(k *txKey) {
-	if k.item == nil || k.Value == nil || k.Value.Type() == keyspace.TypeString {
-		return
-	}
 	freed := k.item.Size()
 	if !k.wasCleared {
 		freed = min(freed, o.maxStoredBytes()-o.replacedBytes)

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
-	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -48,9 +46,6 @@ type hold struct {
 	editedBytes   int64       // the sum over keys
 	onInterrupt   func(error) // may be nil
 }
-
-// keyChange bounds what a write has done to the memory of a key.
-type keyChange struct{ replacedBytes, editedBytes int64 }
 
 func (h *hold) count(id keyID, c keyChange) {
 	before, isHeld := h.keys[id.db][id.hash]
@@ -220,22 +215,4 @@ func (o *overlay) checkHold() error {
 		return errRetainsTooMuch()
 	}
 	return nil
-}
-
-// changeByPut returns what replacing old, which may be nil, with it does at least.
-func changeByPut(old, it *kvstore.Item) keyChange {
-	if old == nil || it.Value == nil || it.Value.Type() == keyspace.TypeString {
-		return keyChange{replacedBytes: old.Size()}
-	}
-	return keyChange{replacedBytes: max(0, old.Size()-it.Size())}
-}
-
-// countEditForHolds counts the elements and tree nodes of a collection that the transaction may have replaced, which
-// changeByPut cannot see.
-func (o *overlay) countEditForHolds(k *txKey) {
-	change := keyChange{editedBytes: maxAllocatedBytes(o.work)}
-	if k.wasCleared {
-		change = keyChange{replacedBytes: k.item.Size()}
-	}
-	o.t.holds.countWrite(o.app, k.keyID, change)
 }

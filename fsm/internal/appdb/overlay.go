@@ -65,7 +65,6 @@ type txState struct {
 	operationState
 
 	encodedBytes  int   // of tx; 0 = not computed yet
-	copiedBytes   int64 // the part of work that countOverwrittenElements has counted
 	replacedBytes int64 // the part of maxStoredBytes that countFreedElements has counted
 }
 

@@ -2,7 +2,6 @@ package appdb
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
-	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -79,8 +78,8 @@ func (r *keyRetention) countWrite(d *sharedDatabase, old, it *kvstore.Item) {
 		r.retain(d, keyEntryBytes+copied)
 	}
 	retained := shared
-	if old != nil && it.Value != nil && it.Value.Type() != keyspace.TypeString { // they may share their other elements
-		retained = min(shared, max(0, old.Size()-it.Size())+elementPathBytes)
+	if isSameCollectionType(old, it.Value) {
+		retained = min(shared, changeByPut(old, it).replacedBytes+elementPathBytes)
 	}
 	r.retain(d, retained)
 	d.keys[it.Hash] = shared - retained
@@ -89,33 +88,16 @@ func (r *keyRetention) countWrite(d *sharedDatabase, old, it *kvstore.Item) {
 	}
 }
 
+// countEdit follows the countWrite of a collection.
+func (r *keyRetention) countEdit(d *sharedDatabase, hash session.KeyHash, c keyChange) {
+	if retained := min(d.keys[hash], c.maxBytes()); retained > 0 {
+		d.keys[hash] -= retained
+		r.retain(d, retained)
+	}
+}
+
 // countFlush counts the removal of all keys of a database, which has the given bytes.
 func (r *keyRetention) countFlush(d *sharedDatabase, bytes int64) {
 	r.retain(d, bytes)
 	*d = sharedDatabase{}
-}
-
-// countOverwrittenElements counts the elements and tree nodes of a collection that the transaction may have replaced
-// with others of the same size, which countWrite cannot see.
-func (o *overlay) countOverwrittenElements(k *txKey) {
-	d := o.t.sharedWithSnapshot(o.app, k.db)
-	if d == nil || d.keys[k.hash] == 0 {
-		return
-	}
-	retained := d.keys[k.hash]
-	if !k.wasCleared {
-		copiedBytes := min(retained, int64(o.work)-o.copiedBytes) // copying a leaf costs more units than it has bytes
-		o.copiedBytes += copiedBytes
-		retained = min(retained, o.maxStoredBytes()+copiedBytes)
-	}
-	d.keys[k.hash] -= retained
-	o.t.retention.retain(d, retained)
-}
-
-// maxStoredBytes bounds the elements that the transaction has stored.
-func (o *overlay) maxStoredBytes() int64 {
-	if o.encodedBytes == 0 { // SizeVT visits all operations
-		o.encodedBytes = o.tx.SizeVT()
-	}
-	return int64(o.encodedBytes + o.memoryBytes)
 }

@@ -30,9 +30,6 @@ func MaxWorkOf(tx *fsmpb.Transaction) keyspace.Work {
 	return MaxWork
 }
 
-// maxAllocatedBytes bounds the values that some work can build. The removal of a range from a sorted set comes close.
-func maxAllocatedBytes(work keyspace.Work) int64 { return 4 * int64(work) }
-
 func hasScripts(tx *fsmpb.Transaction) bool { return tx.NowMs != 0 }
 
 // Limits of the runs at one node.
