@@ -27,6 +27,9 @@ const (
 	ErrPlainKeysOutOfMemory = appdb.ErrPlainKeysOutOfMemory
 )
 
+// ErrOldValuesTooLarge is the cause of the CodeOverloaded of a read or script whose keys were replaced while it ran.
+var ErrOldValuesTooLarge = appdb.ErrOldValuesTooLarge
+
 type (
 	// TxOutcome is the result of a transaction.
 	TxOutcome = appdb.Outcome

@@ -76,6 +76,9 @@ func (k *authenticatedApp) reportTransactionIncidents(t contract.Transaction, ou
 		k.Report(session.IncidentOverloaded, name)
 		k.service.core.CountShed(k.owner())
 	}
+	if errors.Is(out.Err, fsm.ErrOldValuesTooLarge) {
+		k.Report(session.IncidentOverloaded, name+" (keys replaced meanwhile)")
+	}
 	if err, ok := errors.AsType[keyspace.Error](out.Err); ok {
 		k.reportErrorIncident(string(err), name)
 	}

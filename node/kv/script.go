@@ -65,7 +65,7 @@ func (r *scriptExecution) executeSpeculatively(ctx context.Context, t contract.T
 			r.err = keyspace.Error(keyspace.CodeTooLarge + " the replies of the transaction exceed 32 MiB")
 		}
 	}
-	if cause := context.Cause(ctx); r.err != nil && session.CodeOf(cause) == session.CodeOverloaded {
+	if cause := context.Cause(ctx); r.err != nil && errors.Is(cause, fsm.ErrOldValuesTooLarge) {
 		r.err = cause // the script has only seen that it was canceled
 	}
 	bytes, work := r.draft.End()

@@ -3,10 +3,11 @@ package kv_test
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -51,9 +52,15 @@ func TestScript_StopsWhenItsOldKeysDoNotFit(t *testing.T) {
 	spin := fmt.Sprintf("for n = 0, %d do redis.call('EXISTS', n) end while true do end", keys-1)
 	testutil.Eventually(t, "an interrupted script", func() error { // on a slow machine, its time limit can come first
 		_, err := nodetest.Exec(s, shop.Key, "eval", spin, "0")
-		if e, ok := errors.AsType[*session.Error](err); ok && strings.Contains(e.Message, "replaced while it ran") {
+		if errors.Is(err, fsm.ErrOldValuesTooLarge) && session.CodeOf(err) == session.CodeOverloaded {
 			return nil
 		}
 		return fmt.Errorf("the script has ended with %v", err)
+	})
+	testutil.Eventually(t, "its incident", func() bool {
+		got, _, _ := s.GetApplication(t.Context(), contract.Call{Operator: true}, "shop")
+		return slices.ContainsFunc(got.Usage.Incidents, func(i session.Incident) bool {
+			return i.Kind == session.IncidentOverloaded && i.Detail == "eval (keys replaced meanwhile)"
+		})
 	})
 }

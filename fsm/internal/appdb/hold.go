@@ -2,6 +2,7 @@ package appdb
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,10 +22,15 @@ const (
 	freeBudgetPart     = 2
 )
 
+// ErrOldValuesTooLarge is the cause of the error with which apply interrupts a run.
+var ErrOldValuesTooLarge = errors.New("the old versions of the run's keys do not fit into the free memory")
+
 func errRetainsTooMuch() error {
-	return session.Errorf(session.CodeOverloaded,
-		"the keys of the command were replaced while it ran, and the node lacks the memory for both versions; "+
-			"it had no effect")
+	return &session.Error{
+		Code: session.CodeOverloaded, Err: ErrOldValuesTooLarge,
+		Message: "the keys of the command were replaced while it ran, and the node lacks the memory for both versions; " +
+			"it had no effect",
+	}
 }
 
 // heldKey is the part of a key that a run may still share with the state.
