@@ -102,7 +102,12 @@ func (m *Machine) advanceCompaction(grownBytes int64, elapsed time.Duration) key
 	unpaid, entryWork := m.visitRecords(slots*grownBytes/thresholdBytes, m.compactionLimit)
 	owed, lagWork := m.visitRecords(c.owedVisits+unpaid, backlogWork(elapsed))
 	c.owedVisits = owed
-	return minWork + entryWork + lagWork
+	work := minWork + entryWork + lagWork
+	if m.IsDefragBehind() {
+		_, backlog := m.visitRecords(slots, backlogWork(elapsed)-lagWork)
+		work += backlog
+	}
+	return work
 }
 
 // visitRecords makes that many visits unless it reaches limit. It returns those that the pass still needs.
@@ -129,14 +134,20 @@ func (m *Machine) compactRecords() keyspace.Work {
 	return visitsPerLock*visitWork + keyspace.Work((s.arena.RelocatedBytes()-movedBefore)/movedBytesPerWork)
 }
 
-// findCompactionBacklog is findDefragBacklog for a pass that lags. It names the application that has allocated most.
+// arenaGapBytes returns the memory that a compaction and the packing of records can release.
+func (s *state) arenaGapBytes() int64 {
+	return max(0, s.arena.FragmentedBytes()-s.compaction.residueBytes) + s.spareRecordBytes()
+}
+
+// findCompactionBacklog is findDefragBacklog for a pass that lags, or that snapshots have suspended. For the former,
+// it names the application that has allocated most.
 func (s *state) findCompactionBacklog(heapExcessBytes int64) *defragBacklog {
-	if s.compaction.owedVisits == 0 {
-		return nil
-	}
-	gapBytes := s.arena.FragmentedBytes()
+	gapBytes := s.arenaGapBytes()
 	if gapBytes+heapExcessBytes <= s.maxExcessGapBytes() {
 		return nil
+	}
+	if s.compaction.owedVisits == 0 {
+		return &defragBacklog{}
 	}
 	application, allocatedBytes := s.applications.MostAllocatedBytes()
 	if allocatedBytes < gapBytes/minFreedPart {

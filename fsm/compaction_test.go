@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Not parallel: it measures the heap.
@@ -189,6 +190,36 @@ func TestCompaction_LaggingPassNamesItsCauseOnlyOnFullNode(t *testing.T) {
 		if h.m.IsDefragBehind() {
 			t.Errorf("with %d spare bytes: the pass is still behind after 100 ms", spareBytes)
 		}
+	}
+}
+
+// Each round leaves about 10 MB of gaps in another size class, which a single snapshot may retain on any node.
+func TestCompaction_OverlappingSnapshotsDoNotSuspendItForGood(t *testing.T) {
+	t.Parallel()
+	const rounds, roundBytes, maxGapBytes = 14, 11_000_000, 80 << 20
+	h := newFakeHeap(t, 320<<20) // a budget of 56 MiB
+	older := h.m.Snapshot()
+	rejected := 0
+	for round := range rounds {
+		valueBytes := max(16_000-1024*round, 8000-512*(round-8))
+		numbers := numbersFrom(round*10_000, roundBytes/valueBytes)
+		h.applyEach(sessionsOfUsers(valueBytes), numbers)
+		h.thinOut(numbers)
+		h.clock += 100
+		h.measure(0)
+		newer := h.m.Snapshot()
+		if session.CodeOf(newer.Err()) == session.CodeOverloaded {
+			rejected++
+		}
+		older.Release()
+		older = newer
+		if got := h.m.Stats().FragmentedBytes; got > maxGapBytes {
+			t.Fatalf("round %d: %d bytes are fragmented", round, got)
+		}
+	}
+	older.Release()
+	if rejected == 0 || rejected > rounds/2 {
+		t.Errorf("%d of %d snapshots were rejected, want a few", rejected, rounds)
 	}
 }
 

@@ -51,7 +51,8 @@ func (m *Machine) packRecords() {
 	}
 	accounted := s.applications.MemoryBytes().Total
 	for packs := 0; packs < maxPacksPerEntry && s.hasSparsePool(); packs += packsPerLock {
-		if packs >= minPacksPerEntry && accounted+s.spareRecordBytes() <= s.bytesAfterPacking {
+		keepsPace := packs >= minPacksPerEntry && accounted+s.spareRecordBytes() <= s.bytesAfterPacking
+		if keepsPace && !m.IsDefragBehind() {
 			break
 		}
 		m.applyLock.do(s.packSparsePools)

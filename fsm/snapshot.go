@@ -23,7 +23,7 @@ type Snapshot interface {
 	// return, because it holds the memory until it does.
 	Done() <-chan struct{}
 	// Err returns nil until Done is closed, and then the error of WriteTo and ActiveSessions. A canceled snapshot gives
-	// CodeOverloaded if it retained too much memory, and CodeUnavailable if Restore has replaced the state.
+	// CodeOverloaded if the node lacks the memory for it, and CodeUnavailable if Restore has replaced the state.
 	Err() error
 	// Index is the log index of the last entry that the snapshot holds.
 	Index() uint64
@@ -63,8 +63,15 @@ type snapshotContent struct {
 }
 
 // Snapshot freezes the state. It copies chunk directories, not sessions. The caller must Release it. It never delays
-// Apply, which cancels it instead if the old versions that it retains exceed the free memory.
-func (m *Machine) Snapshot() Snapshot { return newSnapshot(m) }
+// Apply, which cancels it instead if the old versions that it retains exceed the free memory. While
+// IsDefragBehind, it is canceled from the start: overlapping snapshots could otherwise suspend every pass for good.
+func (m *Machine) Snapshot() Snapshot {
+	snap := newSnapshot(m)
+	if m.IsDefragBehind() {
+		snap.end(errSnapshotDuringDefrag)
+	}
+	return snap
+}
 
 // PacedSnapshot is Snapshot for the compaction of the log, which must succeed under any load. While its WriteTo runs,
 // Apply waits for that to make progress instead of canceling it. The writer must therefore not wait for Apply. Only an

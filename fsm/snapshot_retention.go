@@ -25,6 +25,10 @@ var (
 	errSnapshotReleased = errors.New("the snapshot has been released")
 	errSnapshotReplaced = session.Errorf(session.CodeUnavailable,
 		"the snapshot was canceled, because this node loads a newer state; retry")
+	errSnapshotDuringDefrag = &session.Error{
+		Code: session.CodeOverloaded, RetryAfter: time.Second,
+		Message: "this node must defragment its memory before it takes another snapshot; retry, or use another node",
+	}
 	errSnapshotTooSlow = session.Errorf(session.CodeOverloaded,
 		"the snapshot was canceled, because the data that changed while it was read no longer fits into this node's "+
 			"memory; read it faster, retry when there are fewer writes, or give the nodes more memory (limits.memory)")

@@ -96,8 +96,28 @@ func checkDefragBacklog(t *testing.T, hasStore bool) {
 		}
 		return nil
 	})
+	for range 10 { // more than the slots, which a rejection must release
+		backupErr, streamErr := startSnapshots(t, c.nodes[0])
+		if session.CodeOf(backupErr) != session.CodeOverloaded || session.CodeOf(streamErr) != session.CodeOverloaded {
+			t.Fatalf("a backup got %v, and a stream %v; want both rejected", backupErr, streamErr)
+		}
+	}
 	gapBytes.Store(0)
 	testutil.Eventually(t, "a write", func() error { return execCommand(t, shop, "set", "small", "1") })
+	testutil.Eventually(t, "a backup and a stream", func() error { return errors.Join(startSnapshots(t, c.nodes[0])) })
+}
+
+// startSnapshots starts a backup and an event stream with state, and ends them.
+func startSnapshots(t *testing.T, n *node.Node) (backupErr, streamErr error) {
+	backup, backupErr := n.Backup(t.Context(), operator)
+	if backupErr == nil {
+		backup.Release()
+	}
+	stream, streamErr := n.Subscribe(t.Context(), operator, session.SubscribeOptions{State: true})
+	if streamErr == nil {
+		stream.Close()
+	}
+	return backupErr, streamErr
 }
 
 // Not parallel: it measures the heap.

@@ -69,6 +69,10 @@ func (m *Manager) Backup(ctx context.Context, c contract.Call) (contract.Backup,
 		b.releaseSlot()
 		return nil, contract.AsError("back up", err)
 	}
+	if err := b.state.Err(); err != nil {
+		b.releaseSlot()
+		return nil, err
+	}
 	return b, nil
 }
 

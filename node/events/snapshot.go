@@ -35,6 +35,10 @@ func (s *subscriber) startWithSnapshot(ctx context.Context, reason string) error
 		return contract.AsError("take snapshot", err)
 	}
 	s.releaseSnapshotSlot = release
+	if err := s.snapshot.Err(); err != nil {
+		s.releaseSnapshot()
+		return err
+	}
 	s.resetReason, s.snapshotDeadline = reason, time.Now().Add(snapshotTimeout)
 	return nil
 }
