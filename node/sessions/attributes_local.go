@@ -29,7 +29,30 @@ type localAttributes struct {
 // localEntry is one session's part of localAttributes.
 type localEntry struct {
 	owner      localOwner
-	attributes session.Attributes // immutable
+	attributes []localAttribute // immutable. A map would keep the capacity that it once needed.
+}
+
+type localAttribute struct {
+	name  string
+	value json.RawMessage
+}
+
+// newLocalEntry copies the attributes to memory of their exact size.
+func newLocalEntry(owner localOwner, attributes session.Attributes) localEntry {
+	e := localEntry{owner: owner, attributes: make([]localAttribute, 0, len(attributes))}
+	for name, value := range attributes {
+		e.attributes = append(e.attributes, localAttribute{name: strings.Clone(name), value: slices.Clone(value)})
+	}
+	return e
+}
+
+// toMap returns a new map that shares the values; never nil.
+func (e localEntry) toMap() session.Attributes {
+	attributes := make(session.Attributes, len(e.attributes))
+	for _, a := range e.attributes {
+		attributes[a.name] = a.value
+	}
+	return attributes
 }
 
 // localOwner names the shares that a session's attributes count towards.
@@ -53,25 +76,34 @@ func newLocalOwner(user, policy string, isFromService bool) localOwner {
 	return localOwner{user: user, group: localGroup{policy: policy, anonymous: user == ""}}
 }
 
+// payloadBytes returns the bytes of the names and values.
+func (e localEntry) payloadBytes() (n int) {
+	for _, a := range e.attributes {
+		n += len(a.name) + len(a.value)
+	}
+	return n
+}
+
+// memoryBytes returns what the entry is charged.
+func (e localEntry) memoryBytes() int {
+	if len(e.attributes) == 0 {
+		return 0
+	}
+	return (1+len(e.attributes))*localOverheadBytes + e.payloadBytes()
+}
+
 // get returns a session's attributes; never nil.
 func (l *localAttributes) get(id session.ID) session.Attributes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return maps.Clone(l.getLocked(id))
+	return l.bySession[id].toMap()
 }
 
 // sizeOf returns the bytes of the names and values of a session's attributes.
 func (l *localAttributes) sizeOf(id session.ID) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return payloadBytes(l.bySession[id].attributes)
-}
-
-func (l *localAttributes) getLocked(id session.ID) session.Attributes {
-	if entry, found := l.bySession[id]; found {
-		return entry.attributes
-	}
-	return session.Attributes{}
+	return l.bySession[id].payloadBytes()
 }
 
 // patch merges a canonical patch into the attributes of a session. After CodeTooLarge or CodeOverloaded nothing
@@ -79,22 +111,23 @@ func (l *localAttributes) getLocked(id session.ID) session.Attributes {
 func (l *localAttributes) patch(id session.ID, owner localOwner, patch session.AttributePatch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.getLocked(id)
-	after := maps.Clone(before)
-	maps.Copy(after, session.Attributes(patch))
-	maps.DeleteFunc(after, func(_ string, value json.RawMessage) bool { return contract.IsDeletion(value) })
+	before := l.bySession[id]
+	merged := before.toMap()
+	maps.Copy(merged, session.Attributes(patch))
+	maps.DeleteFunc(merged, func(_ string, value json.RawMessage) bool { return contract.IsDeletion(value) })
+	after := newLocalEntry(owner, merged)
 	if err := l.checkLimits(before, after); err != nil {
 		return err
 	}
-	if growth := localMemoryBytes(after) - localMemoryBytes(before); growth > 0 {
+	if growth := after.memoryBytes() - before.memoryBytes(); growth > 0 {
 		if err := l.checkRoomLocked(owner, growth); err != nil {
 			return err
 		}
 	}
 	l.removeLocked(id)
-	if len(after) > 0 {
-		l.bySession[id] = localEntry{owner: owner, attributes: after}
-		l.chargeLocked(owner, localMemoryBytes(after))
+	if len(after.attributes) > 0 {
+		l.bySession[id] = after
+		l.chargeLocked(owner, after.memoryBytes())
 	}
 	l.count.Store(int64(len(l.bySession)))
 	return nil
@@ -142,7 +175,7 @@ func (l *localAttributes) fullSessionBytes() int {
 func (l *localAttributes) removeLocked(id session.ID) {
 	entry := l.bySession[id]
 	delete(l.bySession, id)
-	l.chargeLocked(entry.owner, -localMemoryBytes(entry.attributes))
+	l.chargeLocked(entry.owner, -entry.memoryBytes())
 }
 
 // chargeLocked adds bytes, which may be negative, to the memory in use and to the owner's parts of it.
@@ -159,8 +192,9 @@ func (l *localAttributes) chargeLocked(owner localOwner, bytes int) {
 }
 
 // checkLimits applies the limits of replicated attributes.
-func (l *localAttributes) checkLimits(before, after session.Attributes) error {
-	if len(after) > session.MaxAttributes || payloadBytes(after) > max(l.maxSessionBytes, payloadBytes(before)) {
+func (l *localAttributes) checkLimits(before, after localEntry) error {
+	maxBytes := max(l.maxSessionBytes, before.payloadBytes())
+	if len(after.attributes) > session.MaxAttributes || after.payloadBytes() > maxBytes {
 		return contract.ErrAttributeQuotaExceeded(l.maxSessionBytes)
 	}
 	return nil
@@ -202,15 +236,9 @@ func (l *localAttributes) defragment() {
 func (l *localAttributes) relocate(id session.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	entry, found := l.bySession[id]
-	if !found {
-		return
+	if entry, found := l.bySession[id]; found {
+		l.bySession[id] = newLocalEntry(entry.owner, entry.toMap())
 	}
-	relocated := make(session.Attributes, len(entry.attributes))
-	for name, value := range entry.attributes {
-		relocated[strings.Clone(name)] = slices.Clone(value)
-	}
-	l.bySession[id] = localEntry{owner: entry.owner, attributes: relocated}
 }
 
 // usage returns the number of sessions with local attributes and their size in bytes.
@@ -228,22 +256,4 @@ func newLocalAttributes(limit, maxSessionBytes int) *localAttributes {
 		maxBytes: limit, maxSessionBytes: maxSessionBytes,
 		byOwner: map[localOwner]int{}, byGroup: map[localGroup]int{}, bySession: map[session.ID]localEntry{},
 	}
-}
-
-func payloadBytes(a session.Attributes) (n int) {
-	for name, value := range a {
-		n += len(name) + len(value)
-	}
-	return n
-}
-
-func localMemoryBytes(a session.Attributes) (n int) {
-	if len(a) == 0 {
-		return 0
-	}
-	n = localOverheadBytes
-	for name, value := range a {
-		n += localOverheadBytes + len(name) + len(value)
-	}
-	return n
 }

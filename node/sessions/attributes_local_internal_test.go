@@ -2,6 +2,8 @@ package sessions
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"strings"
@@ -83,5 +85,26 @@ func TestLocalAttributes_DefragmentReleasesSparseSpans(t *testing.T) {
 		if got := l.get(idOf(n))["a"]; !bytes.Equal(got, valueOf(n)) {
 			t.Fatalf("session %d has the value %s", n, got)
 		}
+	}
+}
+
+// Not parallel: it measures the heap.
+func TestLocalAttributes_KeepNoMemoryOfDeletedOnes(t *testing.T) {
+	const sessions = 5000
+	l, owner := newLocalAttributes(32<<20, 16<<10), newLocalOwner("", "netx", true)
+	added, deleted := session.AttributePatch{}, session.AttributePatch{}
+	for n := range session.MaxAttributes {
+		added[fmt.Sprint(n)], deleted[fmt.Sprint(n+1)] = json.RawMessage("1"), json.RawMessage("null")
+	}
+	before := testutil.LiveHeapBytes()
+	for n := range sessions {
+		id := session.ID{byte(n), byte(n >> 8)}
+		if err := errors.Join(l.patch(id, owner, added), l.patch(id, owner, deleted)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	heap := testutil.LiveHeapBytes() - before
+	if count, charged := l.usage(); count != sessions || heap > int64(charged) {
+		t.Errorf("%d sessions take %d bytes, and are charged %d", count, heap, charged)
 	}
 }
