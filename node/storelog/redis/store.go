@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"strings"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -112,7 +113,8 @@ func recordFromReply(name string, value *goredis.StringCmd) (storelog.Record, er
 	case len(text) < versionBytes:
 		return storelog.Record{}, session.Errorf(session.CodeInternal, "a key in Redis does not hold a valid record")
 	}
-	return storelog.Record{Name: name, Version: text[:versionBytes], Value: []byte(text[versionBytes:])}, nil
+	version := strings.Clone(text[:versionBytes]) // the log keeps it long after the value
+	return storelog.Record{Name: name, Version: version, Value: []byte(text[versionBytes:])}, nil
 }
 
 // queueTimeCommand appends a request for the server's time. Call the returned function after the pipeline has run.
