@@ -74,6 +74,9 @@ func (l observedLock) Unlock() {
 	l.tryLocker.Unlock()
 }
 
+// HeapGapThresholdBytes returns the gaps above which a pass of defragmentation starts. It takes no lock.
+func (m *Machine) HeapGapThresholdBytes() int64 { return stateOf(m).heapGapThresholdBytes() }
+
 // RetainedBytes returns a number that grows by the memory that running snapshots retain.
 func (m *Machine) RetainedBytes() int64 { return stateOf(m).retainedBytes() }
 

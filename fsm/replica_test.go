@@ -20,9 +20,10 @@ func TestReplicas_AgreeOnMixedFeatures(t *testing.T) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			options := fsm.Options{RemovalsPerEntry: 1 + int(seed%4), Events: true, Self: firstNode}
+			var l *log
 			defragmenting := options
-			defragmenting.HeapGapBytes = alwaysFragmented
-			l := newLog(t, defragmenting)
+			defragmenting.HeapGapBytes = func() int64 { return l.m.HeapGapThresholdBytes() + 1 } // more would stop snapshots
+			l = newLog(t, defragmenting)
 			x, replica := newMixer(l, seed), fsm.New(options)
 			mostSessions := 0
 			for range 300 {
