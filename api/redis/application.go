@@ -37,6 +37,13 @@ type sharedApplicationState struct {
 	hub *keyspaceEventHub
 }
 
+// currentHub returns nil if the application has none.
+func (a *sharedApplicationState) currentHub() *keyspaceEventHub {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.hub
+}
+
 func (s *Server) getOrCreateApplicationState(a session.Application) *sharedApplicationState {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -57,6 +56,8 @@ type pubsubBroker struct {
 	arrived chan struct{}
 	inUse   atomic.Bool // there are subscribers
 
+	pendingMessages, pendingBytes atomic.Int64 // of the messages that are in the inbox or in any mailbox
+
 	inboxMu sync.Mutex // the state machine blocks on this lock, so pattern matching must happen outside it
 	inbox   []*pubsubMessage
 	lost    string // the reason why the inbox is incomplete
@@ -87,6 +88,7 @@ func (b *pubsubBroker) publish(channel, payload string) {
 		b.disconnectAll(closedOverflow)
 		return
 	}
+	b.countPending(m, 1)
 	m.references.Store(1)
 	b.updateInboxAndWake(func() { b.inbox = append(b.inbox, m) })
 }
@@ -107,7 +109,24 @@ func (b *pubsubBroker) updateInboxAndWake(update func()) {
 func (b *pubsubBroker) unrefMessage(m *pubsubMessage) {
 	if m.references.Add(-1) == 0 {
 		b.account.release(m.size())
+		b.countPending(m, -1)
 	}
+}
+
+func (b *pubsubBroker) countPending(m *pubsubMessage, delta int64) {
+	b.pendingMessages.Add(delta)
+	b.pendingBytes.Add(delta * int64(m.size()))
+}
+
+// limitHeapGaps disconnects the slowest subscribers if the pending messages can keep gapBytes of spans in use.
+func (b *pubsubBroker) limitHeapGaps(gapBytes int64) {
+	const objectsPerMessage = 3 // itself, its channel and its payload
+	if maxRetainedBytes(objectsPerMessage*int(b.pendingMessages.Load()), int(b.pendingBytes.Load())) < gapBytes {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.disconnectSlowestSubscribers(0)
 }
 
 func (b *pubsubBroker) run(ctx context.Context) {
@@ -140,8 +159,8 @@ func (b *pubsubBroker) fanOutPendingMessages() {
 		b.fanOutToPatterns(m)
 		b.unrefMessage(m)
 	}
-	if len(inbox) > 0 && len(b.subscribers) > 0 && b.account.holdsHalfOfLimit() {
-		b.disconnectSlowestSubscribers()
+	if len(inbox) > 0 && b.account.holdsHalfOfLimit() {
+		b.disconnectSlowestSubscribers(freeBytes)
 	}
 }
 
@@ -178,13 +197,14 @@ func (b *pubsubBroker) fanOut(d messageDelivery) {
 
 // disconnectSlowestSubscribers disconnects the subscribers with the largest backlog, to free memory before a shortage
 // affects all subscribers. Those with a similar backlog probably hold the same messages, so they are disconnected
-// together.
-func (b *pubsubBroker) disconnectSlowestSubscribers() {
-	longest := slices.MaxFunc(slices.Collect(maps.Keys(b.subscribers)), func(x, y *subscriber) int {
-		return cmp.Compare(x.backlog.Load(), y.backlog.Load())
-	}).backlog.Load()
+// together. It spares those with a backlog of at most minBytes.
+func (b *pubsubBroker) disconnectSlowestSubscribers(minBytes int64) {
+	var longest int64
 	for s := range b.subscribers {
-		if s.backlog.Load() > max(longest*3/4, freeBytes) {
+		longest = max(longest, s.backlog.Load())
+	}
+	for s := range b.subscribers {
+		if s.backlog.Load() > max(longest*3/4, minBytes) {
 			s.disconnect(closedOverflow)
 		}
 	}

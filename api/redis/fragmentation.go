@@ -11,8 +11,8 @@ import (
 
 // The budget counts the bytes of the arguments that a connection keeps. But Go frees a span of its heap only with its
 // last object, so a client that sends garbage between such arguments can retain a span with each. Defragmentation
-// cannot move them. The server closes such connections instead, as Redis does at maxmemory-clients
-// (docs/adr/0199-defragmentation-backlog.md).
+// cannot move them, nor the messages that wait for a slow subscriber. The server closes such connections instead, as
+// Redis does at maxmemory-clients (docs/adr/0199-defragmentation-backlog.md).
 
 const (
 	// An object retains at most pageBytes plus spanObjects times its size, and at most maxSpanBytes. The figures follow
@@ -71,7 +71,11 @@ func (s *Server) limitHeapGaps() {
 	applications := slices.Collect(maps.Values(s.applications))
 	s.mu.Unlock()
 	for _, app := range applications {
-		victims := app.connectionsRetaining(gapBytes / 2) // some gaps always have other causes
+		suspectBytes := gapBytes / 2 // some gaps always have other causes
+		if hub := app.currentHub(); hub != nil {
+			hub.broker.limitHeapGaps(suspectBytes)
+		}
+		victims := app.connectionsRetaining(suspectBytes)
 		if len(victims) == 0 {
 			continue
 		}

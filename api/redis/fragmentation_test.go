@@ -73,6 +73,35 @@ func TestHeapGaps_CloseConnectionsThatCanRetainThem(t *testing.T) {
 	}
 }
 
+func TestHeapGaps_CloseSubscriberWithManyPendingMessages(t *testing.T) {
+	t.Parallel()
+	const gapBytes = 8 << 20
+	synctest.Test(t, func(t *testing.T) {
+		var gaps atomic.Int64
+		config := redis.DefaultConfig()
+		config.HeapGapBytes = gaps.Load
+		noWriteTimeout(&config)
+		h, publisher := openPipe(t, config)
+		slow, fast := h.openPipe(), h.openPipe()
+		slow.line("SUBSCRIBE news")
+		fast.line("SUBSCRIBE news")
+		publish := func(wantReceivers string) {
+			t.Helper()
+			publisher.play(wantReceivers, "PUBLISH news x")
+			fast.expect(`["message" "news" "x"]`)
+		}
+		for range 200 {
+			publish(":2")
+		}
+		gaps.Store(100 * gapBytes) // these have another cause
+		time.Sleep(time.Second)
+		publish(":2")
+		gaps.Store(gapBytes)
+		time.Sleep(time.Second)
+		publish(":1")
+	})
+}
+
 func TestHeapGaps_CloseConnectionThatReadsSlowly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
