@@ -223,6 +223,29 @@ func TestCompaction_OverlappingSnapshotsDoNotSuspendItForGood(t *testing.T) {
 	}
 }
 
+func TestCompaction_SlowSnapshotYieldsWhenGapsTakeTheFreeMemory(t *testing.T) {
+	t.Parallel()
+	h, large := newFakeHeap(t, 16<<30), numbersFrom(0, largeSessions)
+	h.applyEach(sessionsOfUsers(16_000), large)
+	h.thinOut(large)
+	s := h.m.Snapshot()
+	defer s.Release()
+	h.must(reportMemory(288<<20, "")) // a budget of 28 MiB, beside 45 of gaps
+	h.measure(0)
+	for second := 1; second <= 11; second++ {
+		if !h.m.IsDefragBehind() || s.Err() != nil {
+			t.Fatalf("before second %d: behind: %v; the snapshot has the error %v", second, h.m.IsDefragBehind(), s.Err())
+		}
+		h.clock += 1000
+		h.apply()
+	}
+	h.clock += 100
+	h.measure(0)
+	if session.CodeOf(s.Err()) != session.CodeOverloaded || h.m.IsDefragBehind() {
+		t.Errorf("after 11 s: behind: %v; the snapshot has the error %v", h.m.IsDefragBehind(), s.Err())
+	}
+}
+
 // Sessions that shrink leave gaps although their application does not grow.
 func TestMostAllocatedBytes_CountsSessionsThatChangeTheirSize(t *testing.T) {
 	t.Parallel()

@@ -65,6 +65,7 @@ type snapshotContent struct {
 // Snapshot freezes the state. It copies chunk directories, not sessions. The caller must Release it. It never delays
 // Apply, which cancels it instead if the old versions that it retains exceed the free memory. While
 // IsDefragBehind, it is canceled from the start: overlapping snapshots could otherwise suspend every pass for good.
+// One that is already running then has 10 s left.
 func (m *Machine) Snapshot() Snapshot {
 	snap := newSnapshot(m)
 	if m.IsDefragBehind() {

@@ -19,6 +19,9 @@ const (
 	minRetentionBytes = 16 << 20
 	// A paced snapshot may retain this part of its limit before it has written a record, because it sorts them first.
 	headStartPart = 4
+	// maxDefragSuspension is for how long an unpaced snapshot may keep a pass from closing gaps that take the free memory.
+	// Meanwhile no other can start, and an application's writes may be rejected.
+	maxDefragSuspension = 10 * time.Second
 )
 
 var (
@@ -27,7 +30,7 @@ var (
 		"the snapshot was canceled, because this node loads a newer state; retry")
 	errSnapshotDuringDefrag = &session.Error{
 		Code: session.CodeOverloaded, RetryAfter: time.Second,
-		Message: "this node must defragment its memory before it takes another snapshot; retry, or use another node",
+		Message: "the snapshot was canceled, because this node must defragment its memory; retry, or use another node",
 	}
 	errSnapshotTooSlow = session.Errorf(session.CodeOverloaded,
 		"the snapshot was canceled, because the data that changed while it was read no longer fits into this node's "+
@@ -50,6 +53,7 @@ type snapshotHold struct {
 	overheadBytes   int64 // of the heap beyond stateBytes then
 	pace            snapshotPace
 	delay           time.Duration    // by which the waits for this snapshot have made the next entry late
+	suspension      time.Duration    // for which it has run while IsDefragBehind
 	takenBytes      map[string]int64 // by application; see state.occupiedBytes
 
 	written  atomic.Int64  // an estimate of the part of stateBytes that is written
@@ -192,8 +196,18 @@ func (m *Machine) boundRetention(elapsed time.Duration) {
 		if !h.paced {
 			limit -= m.heapGaps.excessBytes
 		}
+		if !h.paced && m.IsDefragBehind() {
+			h.countSuspension(elapsed)
+		}
 		h.delay = max(0, h.delay-elapsed)
 		h.enforce(retentionUse{accountedBytes: accounted, retainedBytes: retained, limitBytes: limit})
+	}
+}
+
+func (h *snapshotHold) countSuspension(elapsed time.Duration) {
+	h.suspension += elapsed
+	if h.suspension > maxDefragSuspension {
+		h.end(errSnapshotDuringDefrag)
 	}
 }
 
