@@ -25,10 +25,11 @@ const (
 
 // Reasons for disconnecting a subscriber, which is the only way to tell it that it misses messages.
 const (
-	closedGap      = "gap"
-	closedOverflow = "overflow"
-	closedRevoked  = "revoked"
-	closedNoQuorum = "no_quorum"
+	closedGap           = "gap"
+	closedOverflow      = "overflow"
+	closedFragmentation = "fragmentation"
+	closedRevoked       = "revoked"
+	closedNoQuorum      = "no_quorum"
 )
 
 // pubsubMessage is a published message. Its size counts once against the memory budget, however many subscribers have
@@ -118,15 +119,20 @@ func (b *pubsubBroker) countPending(m *pubsubMessage, delta int64) {
 	b.pendingBytes.Add(delta * int64(m.size()))
 }
 
-// limitHeapGaps disconnects the slowest subscribers if the pending messages can keep gapBytes of spans in use.
-func (b *pubsubBroker) limitHeapGaps(gapBytes int64) {
+// limitHeapGaps disconnects the slowest subscribers if the pending messages can keep gapBytes of spans in use. It
+// returns their number.
+func (b *pubsubBroker) limitHeapGaps(gapBytes int64) int {
 	const objectsPerMessage = 3 // itself, its channel and its payload
 	if maxRetainedBytes(objectsPerMessage*int(b.pendingMessages.Load()), int(b.pendingBytes.Load())) < gapBytes {
-		return
+		return 0
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.disconnectSlowestSubscribers(0)
+	slowest := b.slowestSubscribers(0)
+	for _, s := range slowest {
+		s.disconnect(closedFragmentation)
+	}
+	return len(slowest)
 }
 
 func (b *pubsubBroker) run(ctx context.Context) {
@@ -160,7 +166,9 @@ func (b *pubsubBroker) fanOutPendingMessages() {
 		b.unrefMessage(m)
 	}
 	if len(inbox) > 0 && b.account.holdsHalfOfLimit() {
-		b.disconnectSlowestSubscribers(freeBytes)
+		for _, s := range b.slowestSubscribers(freeBytes) { // before a shortage affects all subscribers
+			s.disconnect(closedOverflow)
+		}
 	}
 }
 
@@ -195,19 +203,19 @@ func (b *pubsubBroker) fanOut(d messageDelivery) {
 	}
 }
 
-// disconnectSlowestSubscribers disconnects the subscribers with the largest backlog, to free memory before a shortage
-// affects all subscribers. Those with a similar backlog probably hold the same messages, so they are disconnected
-// together. It spares those with a backlog of at most minBytes.
-func (b *pubsubBroker) disconnectSlowestSubscribers(minBytes int64) {
+// slowestSubscribers returns the subscribers with the largest backlog, if that exceeds minBytes. It includes those with
+// a similar backlog, which probably hold the same messages. The caller holds b.mu.
+func (b *pubsubBroker) slowestSubscribers(minBytes int64) (slowest []*subscriber) {
 	var longest int64
 	for s := range b.subscribers {
 		longest = max(longest, s.backlog.Load())
 	}
 	for s := range b.subscribers {
 		if s.backlog.Load() > max(longest*3/4, minBytes) {
-			s.disconnect(closedOverflow)
+			slowest = append(slowest, s)
 		}
 	}
+	return slowest
 }
 
 func (b *pubsubBroker) allSubscribers() []*subscriber {

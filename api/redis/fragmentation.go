@@ -71,22 +71,28 @@ func (s *Server) limitHeapGaps() {
 	applications := slices.Collect(maps.Values(s.applications))
 	s.mu.Unlock()
 	for _, app := range applications {
-		suspectBytes := gapBytes / 2 // some gaps always have other causes
-		if hub := app.currentHub(); hub != nil {
-			hub.broker.limitHeapGaps(suspectBytes)
-		}
-		victims := app.connectionsRetaining(suspectBytes)
-		if len(victims) == 0 {
+		closed := app.limitHeapGaps(gapBytes / 2) // some gaps always have other causes
+		if closed == 0 {
 			continue
 		}
-		s.metrics.quotaExceeded.WithLabelValues(app.name, quotaBuffers).Add(float64(len(victims)))
+		s.metrics.quotaExceeded.WithLabelValues(app.name, quotaBuffers).Add(float64(closed))
 		s.quotaLog.Log(s.config.Logger, slog.LevelWarn, app.name,
-			"the memory is too fragmented; closing connections with many pending arguments, watches or subscriptions",
-			slog.String("application", app.name), slog.Int("connections", len(victims)))
-		for _, c := range victims {
-			c.evict()
-		}
+			"the memory is too fragmented; closing connections with many pending arguments, messages, watches or "+
+				"subscriptions",
+			slog.String("application", app.name), slog.Int("connections", closed))
 	}
+}
+
+// limitHeapGaps closes connections until the application cannot retain gapBytes. It returns their number.
+func (a *sharedApplicationState) limitHeapGaps(gapBytes int64) (closed int) {
+	if hub := a.currentHub(); hub != nil {
+		closed = hub.broker.limitHeapGaps(gapBytes)
+	}
+	victims := a.connectionsRetaining(gapBytes)
+	for _, c := range victims {
+		c.evict()
+	}
+	return closed + len(victims)
 }
 
 // connectionsRetaining returns the fewest connections without which the application cannot retain gapBytes.

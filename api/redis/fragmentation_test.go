@@ -99,6 +99,7 @@ func TestHeapGaps_CloseSubscriberWithManyPendingMessages(t *testing.T) {
 		gaps.Store(gapBytes)
 		time.Sleep(time.Second)
 		publish(":1")
+		h.wantExceeded("shop", "buffers", 1)
 	})
 }
 

@@ -44,7 +44,8 @@ func newMetrics(s *Server) (*metrics, error) {
 		}),
 		closedSubscribers: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_subscribers_closed_total",
-			Help: "Subscribers that were disconnected, by reason: overflow, gap (snapshot or restore), no_quorum, revoked.",
+			Help: "Subscribers that were disconnected, by reason: overflow, fragmentation, gap (snapshot or restore), " +
+				"no_quorum, revoked.",
 		}, []string{"reason"}),
 		quotaExceeded: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_quota_exceeded_total",
@@ -54,7 +55,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	for _, result := range []string{"ok", "error"} { // other commands get their series when they are first used
 		m.commands.WithLabelValues("get", result)
 	}
-	for _, reason := range []string{closedOverflow, closedGap, closedNoQuorum, closedRevoked} {
+	for _, reason := range []string{closedOverflow, closedFragmentation, closedGap, closedNoQuorum, closedRevoked} {
 		m.closedSubscribers.WithLabelValues(reason)
 	}
 	for _, c := range []prometheus.Collector{
