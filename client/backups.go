@@ -12,23 +12,42 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Backup tries each node until one starts to send a backup. There is no overall timeout as long as data arrives. The
-// caller must close the file. It is complete only if it ends with its checksum, which package fsm/backup verifies.
+// ErrBackupAborted is wrapped by the error of a read if the node stops sending a backup. The client then prefers the
+// next node, so the caller can start again at once.
+var ErrBackupAborted = errors.New("the node stopped sending the backup")
+
+// Backup retries like a read until a node starts to send a backup. Then there is no overall timeout as long as data
+// arrives. The caller must close the file. It is complete only if it ends with its checksum, which package fsm/backup
+// verifies.
 func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, error) {
-	var failed *attemptError
 	r := c.newRequest(http.MethodGet, "/v1/cluster/backup", options)
-	for range c.nodes {
-		at := c.preferred.Load()
-		var s *idleTimeoutReader
-		if s, failed = c.openStream(ctx, c.nodes[at], r, c.config.AttemptTimeout); failed == nil {
-			return s, nil
-		}
-		if !failed.notApplied {
-			break
-		}
-		c.preferNodeAfter(at)
+	file := &backupReader{client: c, isCanceled: func() bool { return ctx.Err() != nil }}
+	err := c.tryNodes(ctx, r, func(_ context.Context, node uint32) (failed *attemptError) {
+		file.node = node
+		file.ReadCloser, failed = c.openStream(ctx, c.nodes[node], r, c.config.AttemptTimeout) // it outlives the retries
+		return failed
+	})
+	if err != nil {
+		return nil, err
 	}
-	return nil, failed.Error
+	return file, nil
+}
+
+// backupReader reports the premature end of a response as ErrBackupAborted.
+type backupReader struct {
+	io.ReadCloser
+	client     *Client
+	node       uint32 // an index of client.nodes
+	isCanceled func() bool
+}
+
+func (r *backupReader) Read(p []byte) (int, error) {
+	n, err := r.ReadCloser.Read(p)
+	if err == nil || errors.Is(err, io.EOF) || r.isCanceled() {
+		return n, err
+	}
+	r.client.preferNodeAfter(r.node)
+	return n, fmt.Errorf("%w (%w); see the log of %s", ErrBackupAborted, err, r.client.nodeName(r.client.nodes[r.node]))
 }
 
 // openStream sends r to one node. Reading the response fails when no bytes arrive for the timeout, or when ctx ends.

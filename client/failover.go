@@ -13,11 +13,26 @@ const (
 	maxBackoff     = time.Second
 )
 
-// doWithFailover sends r to each node in turn, starting with the preferred one, until one gives a final response. It
-// backs off between rounds.
-func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, error) {
+// doWithFailover sends r until a node gives a final response, and reads that.
+func (c *Client) doWithFailover(ctx context.Context, r *request) (response rawResponse, err error) {
+	err = c.tryNodes(ctx, r, func(ctx context.Context, node uint32) (failed *attemptError) {
+		response, failed = c.sendOnceToNode(ctx, c.nodes[node], r)
+		return failed
+	})
+	if err != nil {
+		return rawResponse{}, err
+	}
+	return response, nil
+}
+
+// attemptFunc sends a request to the node with an index of Client.nodes. Its context ends when tryNodes returns.
+type attemptFunc func(ctx context.Context, node uint32) *attemptError
+
+// tryNodes attempts r at each node in turn, starting with the preferred one, until one gives a final response. It backs
+// off between rounds.
+func (c *Client) tryNodes(ctx context.Context, r *request, attempt attemptFunc) error {
 	if r.err != nil {
-		return rawResponse{}, r.err
+		return r.err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
@@ -35,14 +50,14 @@ func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, e
 			}
 			attempted = true
 			started := time.Now()
-			a, failed := c.sendOnceToNode(ctx, c.nodes[at], r)
+			failed := attempt(ctx, at)
 			switch {
 			case failed == nil:
-				return a, nil
+				return nil
 			case attempts.maybeApplied && r.notFoundOK && failed.Code == session.CodeNotFound:
-				return rawResponse{}, nil // an earlier attempt deleted it
+				return nil // an earlier attempt deleted it
 			case ctx.Err() != nil, !failed.notApplied && !(failed.unknown && r.idempotent):
-				return rawResponse{}, attempts.finalError(ctx, r, failed)
+				return attempts.finalError(ctx, r, failed)
 			}
 			attempts.add(at, failed, time.Since(started))
 			c.preferNodeAfter(at)
@@ -51,7 +66,7 @@ func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, e
 			break
 		}
 	}
-	return rawResponse{}, attempts.finalError(ctx, r, attempts.last)
+	return attempts.finalError(ctx, r, attempts.last)
 }
 
 // preferNodeAfter makes the node after failedNode the first to try, unless a concurrent call has already chosen

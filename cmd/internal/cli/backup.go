@@ -11,11 +11,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 )
 
-// standardOutput is the file name that selects standard output.
-const standardOutput = "-"
+const (
+	// standardOutput is the file name that selects standard output.
+	standardOutput = "-"
+	// maxBackupAttempts bounds the downloads of one backup. It lets each of three nodes try once.
+	maxBackupAttempts = 3
+)
 
 func (p *Program) backupCommand() *cobra.Command {
 	var s periodicBackup
@@ -63,8 +68,18 @@ hydrastore restore FILE`,
 	return c
 }
 
-// backUp writes one backup to a file, or to standard output.
+// backUp writes one backup to a file, or to standard output. If a node aborts that for a file, it starts again.
 func (r *clusterClient) backUp(ctx context.Context, path string) error {
+	for attempt := 1; ; attempt++ {
+		err := r.downloadBackup(ctx, path)
+		if !errors.Is(err, client.ErrBackupAborted) || path == standardOutput || attempt == maxBackupAttempts {
+			return err
+		}
+		fmt.Fprintf(r.program.Stderr, "warning: %v; starting again\n", err)
+	}
+}
+
+func (r *clusterClient) downloadBackup(ctx context.Context, path string) error {
 	file, err := r.Backup(ctx)
 	if err != nil {
 		return err

@@ -4,16 +4,19 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -149,6 +152,72 @@ func TestRestore_RequiresAllPassphrases(t *testing.T) {
 		t.Errorf("session after a rejected restore: %v", err)
 	}
 	x.must("restore --sessions drop " + both + socketOf(three)) // no user has sealed data
+}
+
+// failingBackups rejects its first backups, and then aborts some after their first bytes.
+type failingBackups struct {
+	nodetest.Service
+	rejections, aborts atomic.Int64
+}
+
+func (s *failingBackups) Backup(ctx context.Context, call contract.Call) (contract.Backup, error) {
+	if s.rejections.Add(-1) >= 0 {
+		return nil, session.Errorf(session.CodeOverloaded, "not now")
+	}
+	backup, err := s.Service.Backup(ctx, call)
+	if err != nil || s.aborts.Add(-1) < 0 {
+		return backup, err
+	}
+	return abortedBackup{backup}, nil
+}
+
+type abortedBackup struct{ contract.Backup }
+
+func (abortedBackup) WriteBackup(w io.Writer) error {
+	// net/http buffers less, so the client gets a response.
+	_, _ = io.WriteString(w, `hydrastore backup {"format":1}`+strings.Repeat("\n", 64<<10))
+	return errors.New("no memory")
+}
+
+func TestBackup_RetriesRejectionsAndAborts(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		rejections, aborts int64
+		toStdout           bool
+		wantCode           int
+	}{
+		"rejected":                {rejections: 2},
+		"aborted twice":           {aborts: 2},
+		"aborted three times":     {aborts: 3, wantCode: cli.ExitFailure},
+		"aborted standard output": {aborts: 1, toStdout: true, wantCode: cli.ExitFailure},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			node := newNode(t, nodetest.Options{})
+			service := &failingBackups{Service: node}
+			service.rejections.Store(c.rejections)
+			service.aborts.Store(c.aborts)
+			x := newTerminalFor(t, node, service)
+			x.logIn()
+			path := filepath.Join(dir, "backup")
+			if c.toStdout {
+				path = "-"
+			}
+			_, stderr, code := x.run("backup " + path)
+			if code != c.wantCode {
+				t.Errorf("got exit code %d, want %d: %s", code, c.wantCode, stderr)
+			}
+			if got := strings.Count(stderr, "the node stopped sending the backup"); got != int(c.aborts) {
+				t.Errorf("%d aborts are reported, want %d: %s", got, c.aborts, stderr)
+			}
+			files, err := os.ReadDir(dir)
+			check(t, err)
+			if wantFile := c.wantCode == 0; wantFile != (len(files) == 1) || len(files) > 1 {
+				t.Errorf("got the files %v after exit code %d", files, code)
+			}
+		})
+	}
 }
 
 // Without --every, a scheduler such as cron gets one backup and its exit code.
