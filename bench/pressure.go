@@ -55,19 +55,43 @@ type pressureRow struct {
 	Steal          float64        `json:"steal_percent"`    // see stealDuring
 }
 
-// measurePressure runs the chosen cases. If they are all, it also measures the state's lock.
-func (o options) measurePressure(ctx context.Context, l *testbed, r *report, progress io.Writer) (err error) {
-	if err = o.measureCases(ctx, l, r, progress); err != nil || len(o.pressure.cases) < len(pressureCases()) {
+// measurePressure runs the chosen cases. If they are all, it also measures the state's lock. A failed case does not
+// stop the others.
+func (o options) measurePressure(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
+	l.redisServer = testutil.ToolPath("redis", "bin", "redis-server")
+	idle, err := o.measureIdle(ctx, l, r, progress)
+	if err != nil {
 		return err
 	}
-	fmt.Fprintln(progress, "running the worst case of each command")
-	r.LockHold, err = measureLockHold(ctx)
-	return err
+	var failures []error
+	for _, c := range o.pressure.cases {
+		for _, name := range o.peers {
+			if c.noControl && name == "redis" {
+				continue
+			}
+			fmt.Fprintf(progress, "%s: %s\n", c.name, name)
+			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name], MemoryMiB: cmp.Or(c.memoryMiB, defaultMemoryMiB)}
+			if err := o.pressure.measureOnNewServers(ctx, l, c, &row); err != nil {
+				failures = append(failures, fmt.Errorf("%s on %s: %w", c.name, name, err))
+			} else {
+				r.Pressure = append(r.Pressure, row)
+			}
+			if ctx.Err() != nil {
+				return errors.Join(append(failures, ctx.Err())...)
+			}
+		}
+	}
+	if len(o.pressure.cases) == len(pressureCases()) {
+		fmt.Fprintln(progress, "running the worst case of each command")
+		r.LockHold, err = measureLockHold(ctx)
+	}
+	return errors.Join(append(failures, err)...)
 }
 
-// measureCases runs each case on new servers, after it has measured the bystanders alone.
-func (o options) measureCases(ctx context.Context, l *testbed, r *report, progress io.Writer) error {
-	l.redisServer = testutil.ToolPath("redis", "bin", "redis-server")
+// measureIdle measures the bystanders alone, by target.
+func (o options) measureIdle(
+	ctx context.Context, l *testbed, r *report, progress io.Writer,
+) (map[string]bystanderStats, error) {
 	idle := map[string]bystanderStats{}
 	for _, name := range o.peers {
 		fmt.Fprintf(progress, "building and starting %s, and measuring it without pressure\n", name)
@@ -79,35 +103,26 @@ func (o options) measureCases(ctx context.Context, l *testbed, r *report, progre
 			return err
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	for _, c := range o.pressure.cases {
-		for _, name := range o.peers {
-			if c.noControl && name == "redis" {
-				continue
-			}
-			fmt.Fprintf(progress, "%s: %s\n", c.name, name)
-			row := pressureRow{Case: c.name, Peer: name, Idle: idle[name], MemoryMiB: cmp.Or(c.memoryMiB, defaultMemoryMiB)}
-			limited := l.withMemory(row.MemoryMiB)
-			limited.linkMbps = c.linkMbps
-			limited.rtt = cmp.Or(c.rtt, limited.rtt)
-			limited.distantRTT = c.distantRTT
-			limited.distantMbps = c.distantMbps
-			if c.behindProxy {
-				limited.settings = append(limited.settings, "--api-trusted-proxies=127.0.0.1/32")
-			}
-			err := o.pressure.withBystanders(ctx, limited, name, func(p *target, b *bystanderProcess) (err error) {
-				row.Steal, err = stealDuring(func() error { return o.pressure.measureCase(ctx, c, p, b, &row) })
-				return err
-			})
-			if err != nil {
-				return fmt.Errorf("%s on %s: %w", c.name, name, err)
-			}
-			r.Pressure = append(r.Pressure, row)
-		}
+	return idle, nil
+}
+
+// measureOnNewServers runs a case on the target and with the memory that row names, and fills in the rest of row.
+func (o pressureOptions) measureOnNewServers(ctx context.Context, l *testbed, c pressureCase, row *pressureRow) error {
+	limited := l.withMemory(row.MemoryMiB)
+	limited.linkMbps = c.linkMbps
+	limited.rtt = cmp.Or(c.rtt, limited.rtt)
+	limited.distantRTT = c.distantRTT
+	limited.distantMbps = c.distantMbps
+	if c.behindProxy {
+		limited.settings = append(limited.settings, "--api-trusted-proxies=127.0.0.1/32")
 	}
-	return nil
+	return o.withBystanders(ctx, limited, row.Peer, func(p *target, b *bystanderProcess) (err error) {
+		row.Steal, err = stealDuring(func() error { return o.measureCase(ctx, c, p, b, row) })
+		return err
+	})
 }
 
 // withMemory returns a testbed whose Hydrastore has this limits.memory, unless -set names another.

@@ -166,14 +166,15 @@ func fillCollection(ctx context.Context, p *target, n int, name, key string, ele
 
 // fillKeys runs one command for each of n keys.
 func fillKeys(ctx context.Context, p *target, n int, args func(key int) []any) error {
-	const perPipeline = 1000
+	const maxCommands, maxArgs = 1000, 20_000 // of a pipeline, which a slow machine must finish within viewTimeout
+	perPipeline := min(maxCommands, maxArgs/len(args(0)))
 	conn, err := p.dialRedis(ctx, 0)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	for first := 0; first < n; first += perPipeline {
-		commands := make([]command, perPipeline)
+		commands := make([]command, min(perPipeline, n-first))
 		for i := range commands {
 			commands[i].args = args(first + i)
 		}
