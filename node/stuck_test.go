@@ -48,6 +48,37 @@ func TestLeader_ReplicatesNextEntryDuringApply(t *testing.T) {
 	}
 }
 
+// The timeout exceeds that of a call to the leader, so the follower has sent its batch twice.
+func TestLeader_DropsWritesThatWouldFinishTooLate(t *testing.T) {
+	t.Parallel()
+	const round = waitTimeout / 4
+	c := startCluster(t, 3, func(_ int, config *node.Config) { config.Cluster.ElectionTimeout = round })
+	lead := c.leader()
+	follower := c.nodes[(lead+1)%3]
+	login := func(user string, timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		_, err := follower.Login(ctx, operator, session.Login{User: user, Trusted: true})
+		return err
+	}
+	release := c.blockApply(lead)
+	defer release()
+	if err := login("ada", round); err != nil { // the leader proposes no further entry
+		t.Fatal(err)
+	}
+	if err := login("bob", 4*time.Second); session.CodeOf(err) != session.CodeNoQuorum {
+		t.Errorf("a login that waits at the leader: got %v, want no quorum", err)
+	}
+	release()
+	if err := login("eve", round); err != nil {
+		t.Fatal(err)
+	}
+	page, err := follower.ListSessions(t.Context(), operator, session.Filter{User: "bob"}, session.PageRequest{})
+	if err != nil || len(page.Items) > 0 {
+		t.Errorf("the rejected login has the sessions %v, %v", page.Items, err)
+	}
+}
+
 func TestStuckLeader_YieldsAndIsNotReady(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)

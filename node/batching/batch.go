@@ -15,6 +15,7 @@ type Batch struct {
 	groups      []batchPart
 	started     time.Time
 	interrupted bool
+	expired     bool
 	isOverflow  bool // see maxOverflowBatches
 }
 
@@ -110,6 +111,10 @@ func (b *Batch) MarkSent() Commands {
 // then not taken for overload.
 func (b *Batch) MarkInterrupted() { b.interrupted = true }
 
+// MarkExpired records that the batch has waited until Commands.Expiry, and will never be in the log. The outbox rejects
+// its commands when Config.Deliver returns.
+func (b *Batch) MarkExpired() { b.expired = true }
+
 // Requeue requeues the commands after an attempt that had no effect, or could not be made. Abandoned commands, whose
 // callers already got an unknown outcome, are not retried. It implies MarkInterrupted.
 func (b *Batch) Requeue() {
@@ -131,6 +136,22 @@ func (c Commands) Work() (work time.Duration) {
 		work += p.work
 	}
 	return work
+}
+
+// Expiry returns the time from which the log should reject the commands, because none of them could still expect its
+// result before its deadline. It is zero if a command has no deadline.
+func (c Commands) Expiry() (latest time.Time) {
+	now := time.Now()
+	for _, p := range c {
+		expiry := p.expiry(now)
+		if expiry.IsZero() {
+			return time.Time{}
+		}
+		if expiry.After(latest) {
+			latest = expiry
+		}
+	}
+	return latest
 }
 
 // Encoded returns the encoded commands.

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
-// The stages of a pending command. Only a queued command can be withdrawn as definitely not executed.
+// The stages of a pending command. A caller can withdraw only a queued command as definitely not executed.
 const (
 	stageQueued    int32 = iota // not in any batch that a leader may have received
 	stageSent                   // in a batch that may be in the log
@@ -57,6 +57,16 @@ func (p *pendingCommand) isTooLate(now time.Time, needed time.Duration) bool {
 	}
 	waited := now.Sub(p.arrival)
 	return p.deadline.Sub(now) < min(max(needed, waited/marginDivisor), waited)
+}
+
+// expiry returns the time after which the command should no longer enter the log: a tenth of its timeout before its
+// deadline, but not before half of its remaining time has passed. It is zero without a deadline.
+func (p *pendingCommand) expiry(now time.Time) time.Time {
+	if p.deadline.IsZero() {
+		return time.Time{}
+	}
+	margin := min(p.deadline.Sub(p.arrival)/marginDivisor, p.deadline.Sub(now)/2)
+	return p.deadline.Add(-margin)
 }
 
 // abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.

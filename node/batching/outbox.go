@@ -23,7 +23,7 @@ type Config struct {
 	// called with the outbox locked, by Admit and at each command's turn. nil = all flows may send.
 	Check func(Flow) error
 	// Deliver is called on its own goroutine for each batch. It must return once every command has completed or was
-	// withdrawn by its caller.
+	// withdrawn by its caller, or after Batch.MarkExpired.
 	Deliver func(*Batch)
 	// TargetRoundTrip is how long Deliver may take before the batch's groups get less in flight. 0 = no limit, which
 	// suits a log in which batches do not wait for each other.

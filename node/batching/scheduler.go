@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/fairqueue"
 )
 
@@ -203,16 +204,37 @@ func (s *scheduler) finishBatch(b *Batch) {
 			delete(s.inFlight, part.group)
 		}
 	}
-	if b.interrupted {
+	if b.expired {
+		s.rejectExpired(b)
+	}
+	switch {
+	case b.interrupted:
 		s.queue.ResetRate()
 		s.roundTrip = 0
 		s.finished = time.Time{}
-		return
+	case b.expired: // the log has not served it
+		s.observeRoundTrip(b)
+	default:
+		s.queue.Finish(b.cost())
+		s.finished = time.Now()
+		s.observeRoundTrip(b)
 	}
-	s.queue.Finish(b.cost())
-	s.finished = time.Now()
-	s.roundTrip = s.finished.Sub(b.started)
+}
+
+func (s *scheduler) observeRoundTrip(b *Batch) {
+	s.roundTrip = time.Since(b.started)
 	for _, part := range b.groups {
 		s.windows.observe(part.group, part.inFlight, s.roundTrip)
+	}
+}
+
+// rejectExpired fails the commands of an expired batch like those that time out in the queue.
+func (s *scheduler) rejectExpired(b *Batch) {
+	for _, p := range b.commands {
+		if s.hasWaitedForBacklog(p) {
+			p.complete(commandResult{err: errTooManyWrites()})
+		} else {
+			p.complete(commandResult{err: contract.ErrNoQuorum()})
+		}
 	}
 }

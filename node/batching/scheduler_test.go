@@ -315,3 +315,72 @@ func TestOutbox_HeldGroupShedsNoShortBacklogOfAnother(t *testing.T) {
 		flood.Wait()
 	})
 }
+
+// The log holds back the batches of "shop" until they expire. Time is simulated.
+func TestOutbox_RejectsExpiredBatchBeforeItsDeadline(t *testing.T) {
+	t.Parallel()
+	for want, othersWrite := range map[session.Code]time.Duration{
+		session.CodeOverloaded: 5 * time.Second, session.CodeNoQuorum: time.Second,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := newSlowLog()
+			o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+				if b.Group() != "shop" {
+					log.deliver(b)
+					return
+				}
+				time.Sleep(time.Until(b.MarkSent().Expiry()))
+				b.MarkExpired()
+			})
+			others := make(chan *outcomes)
+			go func() { others <- offer(o, "blog", 100*time.Millisecond, othersWrite) }()
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			began := time.Now()
+			_, _, err := o.Submit(ctx, write("shop", 10))
+			if took := time.Since(began); session.CodeOf(err) != want || took != 4500*time.Millisecond {
+				t.Errorf("got %v after %v, want %s after 4.5s", err, took, want)
+			}
+			<-others
+		})
+	}
+}
+
+func TestOutbox_BatchExpiresWithItsLastCommand(t *testing.T) {
+	t.Parallel()
+	const none = time.Duration(0)
+	for _, c := range []struct {
+		timeouts []time.Duration
+		want     time.Duration
+	}{
+		{[]time.Duration{10 * time.Second, 5 * time.Second}, 9 * time.Second},
+		{[]time.Duration{1100 * time.Millisecond}, 1050 * time.Millisecond}, // half of what the hold has left
+		{[]time.Duration{5 * time.Second, none}, none},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			var got time.Duration
+			o := newOutbox(defaultLimits(), func(b *batching.Batch) {
+				if expiry := b.MarkSent().Expiry(); !expiry.IsZero() {
+					got = expiry.Sub(began)
+				}
+				b.MarkExpired()
+			})
+			time.AfterFunc(time.Second, o.Hold("shop"))
+			var callers sync.WaitGroup
+			for _, timeout := range c.timeouts {
+				ctx := t.Context()
+				if timeout != none {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, timeout)
+					defer cancel()
+				}
+				callers.Go(func() { _, _, _ = o.Submit(ctx, write("shop", 10)) })
+			}
+			callers.Wait()
+			if got != c.want {
+				t.Errorf("timeouts %v: the batch expires after %v, want %v", c.timeouts, got, c.want)
+			}
+		})
+	}
+}

@@ -32,6 +32,8 @@ const (
 	SubmitResponse_OUTCOME_UNKNOWN     SubmitResponse_Outcome = 3 // leadership was lost while the batch was in flight
 	// The batch is applied. Its results are large, and the origin gets them from its own log.
 	SubmitResponse_OUTCOME_RESULTS_OMITTED SubmitResponse_Outcome = 4
+	// The batch has waited for its timeout. No request with its number has appended it, and none will.
+	SubmitResponse_OUTCOME_EXPIRED SubmitResponse_Outcome = 5
 )
 
 // Enum value maps for SubmitResponse_Outcome.
@@ -42,6 +44,7 @@ var (
 		2: "OUTCOME_REJECTED",
 		3: "OUTCOME_UNKNOWN",
 		4: "OUTCOME_RESULTS_OMITTED",
+		5: "OUTCOME_EXPIRED",
 	}
 	SubmitResponse_Outcome_value = map[string]int32{
 		"OUTCOME_UNSPECIFIED":     0,
@@ -49,6 +52,7 @@ var (
 		"OUTCOME_REJECTED":        2,
 		"OUTCOME_UNKNOWN":         3,
 		"OUTCOME_RESULTS_OMITTED": 4,
+		"OUTCOME_EXPIRED":         5,
 	}
 )
 
@@ -92,6 +96,7 @@ type SubmitRequest struct {
 	Group         string   `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                              // the group of flows whose share of the leader's queue the batch uses
 	WorkNs        int64    `protobuf:"varint,8,opt,name=work_ns,json=workNs,proto3" json:"work_ns,omitempty"`             // the declared work of its commands
 	AllResults    bool     `protobuf:"varint,9,opt,name=all_results,json=allResults,proto3" json:"all_results,omitempty"` // the response must not be OUTCOME_RESULTS_OMITTED
+	TimeoutNs     int64    `protobuf:"varint,10,opt,name=timeout_ns,json=timeoutNs,proto3" json:"timeout_ns,omitempty"`   // the batch expires if it is still in the leader's queue after this time; 0 = never
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,6 +192,13 @@ func (x *SubmitRequest) GetAllResults() bool {
 		return x.AllResults
 	}
 	return false
+}
+
+func (x *SubmitRequest) GetTimeoutNs() int64 {
+	if x != nil {
+		return x.TimeoutNs
+	}
+	return 0
 }
 
 // SubmitResponse reports the outcome of a batch.
@@ -929,7 +941,7 @@ var File_nodepb_node_proto protoreflect.FileDescriptor
 
 const file_nodepb_node_proto_rawDesc = "" +
 	"\n" +
-	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\xfb\x01\n" +
+	"\x11nodepb/node.proto\x12\x12hydrastore.node.v1\"\x9a\x02\n" +
 	"\rSubmitRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
@@ -940,17 +952,21 @@ const file_nodepb_node_proto_rawDesc = "" +
 	"\x05group\x18\a \x01(\tR\x05group\x12\x17\n" +
 	"\awork_ns\x18\b \x01(\x03R\x06workNs\x12\x1f\n" +
 	"\vall_results\x18\t \x01(\bR\n" +
-	"allResults\"\x87\x02\n" +
+	"allResults\x12\x1d\n" +
+	"\n" +
+	"timeout_ns\x18\n" +
+	" \x01(\x03R\ttimeoutNs\"\x9d\x02\n" +
 	"\x0eSubmitResponse\x12D\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2*.hydrastore.node.v1.SubmitResponse.OutcomeR\aoutcome\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
-	"\aresults\x18\x03 \x03(\fR\aresults\"\x7f\n" +
+	"\aresults\x18\x03 \x03(\fR\aresults\"\x94\x01\n" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOUTCOME_APPLIED\x10\x01\x12\x14\n" +
 	"\x10OUTCOME_REJECTED\x10\x02\x12\x13\n" +
 	"\x0fOUTCOME_UNKNOWN\x10\x03\x12\x1b\n" +
-	"\x17OUTCOME_RESULTS_OMITTED\x10\x04\"&\n" +
+	"\x17OUTCOME_RESULTS_OMITTED\x10\x04\x12\x13\n" +
+	"\x0fOUTCOME_EXPIRED\x10\x05\"&\n" +
 	"\x10ReadIndexRequest\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\"X\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +

@@ -32,15 +32,19 @@ type batchForwarder struct {
 	tracker *batchAttemptTracker
 }
 
-// deliver returns when every command of b has completed or was withdrawn by its caller.
+// deliver returns when every command of b has completed or was withdrawn by its caller, or when b has expired.
 func (f *batchForwarder) deliver(b *batching.Batch) {
 	pause := retryMin
 	for {
 		lead, changed := f.log.cluster.Leadership()
 		if lead.NodeID != "" {
 			if a := f.tracker.begin(b, lead.Epoch); a != nil {
-				if f.attemptDelivery(a, lead) == outcomeCompleted {
+				switch f.attemptDelivery(a, lead) {
+				case outcomeCompleted:
 					noteLeaderChange(b, changed)
+					return
+				case outcomeExpired:
+					b.MarkExpired()
 					return
 				}
 			}
@@ -83,6 +87,9 @@ func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Lea
 			wait = localResultsWait
 		case statusResultsTooLarge:
 			return f.awaitLocalResults(a)
+		case statusExpired:
+			decided, _ := f.tracker.setOutcome(a, outcomeExpired)
+			return decided
 		case statusUnknown:
 			uncertain = true // the batch may be in the log; only the log or the same leader can now tell
 		case statusUnsent, statusRejected:
@@ -118,6 +125,7 @@ type batchSubmitStatus int
 const (
 	statusUnsent          batchSubmitStatus = iota // it did not reach the leader
 	statusRejected                                 // this request did not append the batch
+	statusExpired                                  // no request has appended it, and none will
 	statusUnknown                                  // it may be in the log
 	statusApplied                                  // the commands have completed
 	statusResultsOmitted                           // it is applied, and the leader sends its results on request
@@ -129,6 +137,9 @@ func (f *batchForwarder) submit(
 	lead cluster.Leadership, a *batchSubmitAttempt, request *nodepb.SubmitRequest,
 ) batchSubmitStatus {
 	request.Pending = f.tracker.pendingBefore(a.number)
+	if !a.expiry.IsZero() {
+		request.TimeoutNs = int64(max(time.Until(a.expiry), time.Nanosecond))
+	}
 	if lead.Self {
 		return f.submitLocal(a, request)
 	}
@@ -158,6 +169,8 @@ func (f *batchForwarder) handleResponse(a *batchSubmitAttempt, r *nodepb.SubmitR
 	switch r.Outcome {
 	case nodepb.SubmitResponse_OUTCOME_REJECTED:
 		return statusRejected
+	case nodepb.SubmitResponse_OUTCOME_EXPIRED:
+		return statusExpired
 	case nodepb.SubmitResponse_OUTCOME_RESULTS_OMITTED:
 		return statusResultsOmitted
 	case nodepb.SubmitResponse_OUTCOME_APPLIED:
@@ -194,6 +207,8 @@ func (f *batchForwarder) submitLocal(a *batchSubmitAttempt, request *nodepb.Subm
 		return statusApplied
 	case nodepb.SubmitResponse_OUTCOME_REJECTED:
 		return statusRejected
+	case nodepb.SubmitResponse_OUTCOME_EXPIRED:
+		return statusExpired
 	default:
 		return statusUnknown
 	}

@@ -19,7 +19,8 @@ type batchSubmission struct {
 	number      uint64
 	group       string
 	load        batching.Load
-	encoded     []byte // until takeEncoded
+	encoded     []byte      // until takeEncoded
+	expiry      *time.Timer // nil = none; guarded by leaderInbox.mu
 
 	done    chan struct{} // closed when the fields below are set
 	once    sync.Once
@@ -42,6 +43,13 @@ func (s *batchSubmission) takeEncoded() []byte {
 	encoded := s.encoded
 	s.encoded = nil
 	return encoded
+}
+
+// stopExpiry is called when the batch leaves the queue.
+func (s *batchSubmission) stopExpiry() {
+	if s.expiry != nil {
+		s.expiry.Stop()
+	}
 }
 
 // isRejected reports whether the batch was rejected, and so is in no entry.
@@ -136,6 +144,7 @@ func (in *leaderInbox) closeEpoch() {
 func (in *leaderInbox) rejectQueueLocked() {
 	for next := in.queue.Next(); next != nil; next = in.queue.Next() {
 		in.queue.Remove(next)
+		next.Value.stopExpiry()
 		rejectSubmission(next.Value)
 	}
 }
@@ -170,9 +179,22 @@ func (in *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmis
 		return known
 	}
 	o.items[r.Number] = fresh
-	in.queue.Push([]string{r.Group}, fresh.load.Cost(), fresh)
+	item := in.queue.Push([]string{r.Group}, fresh.load.Cost(), fresh)
+	if r.TimeoutNs > 0 {
+		fresh.expiry = time.AfterFunc(time.Duration(r.TimeoutNs), func() { in.expire(item) })
+	}
 	in.signalReady()
 	return fresh
+}
+
+// expire drops a batch if it is still queued. Its record stays, so that no duplicate request can append it later.
+func (in *leaderInbox) expire(item *fairqueue.Item[string, *batchSubmission]) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if queued := in.queue.Remove(item); queued {
+		item.Value.encoded = nil
+		item.Value.complete(nodepb.SubmitResponse_OUTCOME_EXPIRED, 0, nil)
+	}
 }
 
 func (in *leaderInbox) signalReady() {
@@ -225,6 +247,7 @@ func (in *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 			break
 		}
 		in.queue.Serve(next)
+		next.Value.stopExpiry()
 		items = append(items, next.Value)
 	}
 	return items

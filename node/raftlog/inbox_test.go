@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
@@ -18,6 +19,7 @@ const (
 	applied  = nodepb.SubmitResponse_OUTCOME_APPLIED
 	rejected = nodepb.SubmitResponse_OUTCOME_REJECTED
 	unknown  = nodepb.SubmitResponse_OUTCOME_UNKNOWN
+	expired  = nodepb.SubmitResponse_OUTCOME_EXPIRED
 )
 
 func limits() raftlog.Limits {
@@ -57,6 +59,37 @@ func TestInbox_DeduplicatesByNumber(t *testing.T) {
 	if got, _ := b.Submit("a", request(5, 1, 7, 7)).Outcome(); got != applied {
 		t.Errorf("retry after completion: %v, want applied", got)
 	}
+}
+
+func TestInbox_OnlyQueuedBatchesExpire(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		withTimeout := func(number uint64, timeout time.Duration) *nodepb.SubmitRequest {
+			r := request(5, 1, number, 1)
+			r.TimeoutNs = int64(timeout)
+			return r
+		}
+		b := raftlog.NewInbox(limits())
+		b.Open(5)
+		proposed := b.Submit("a", withTimeout(1, time.Second))
+		b.Take()
+		late := b.Submit("a", withTimeout(2, time.Second))
+		b.Submit("a", withTimeout(3, 3*time.Second))
+		b.Submit("a", withTimeout(4, 0))
+		time.Sleep(2 * time.Second)
+		if got, done := proposed.Outcome(); done {
+			t.Errorf("the proposed batch is %v", got)
+		}
+		if got, _ := late.Outcome(); got != expired {
+			t.Errorf("the late batch is %v, want expired", got)
+		}
+		if got, _ := b.Submit("a", withTimeout(2, time.Second)).Outcome(); got != expired {
+			t.Errorf("its delayed duplicate is %v, want expired", got)
+		}
+		if items := b.Take(); len(items) != 2 || slices.Contains(items, late) {
+			t.Errorf("took %d batches, want the two that have time left", len(items))
+		}
+	})
 }
 
 func TestInbox_Rejections(t *testing.T) {

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -16,6 +17,7 @@ type batchSubmitAttempt struct {
 	epoch    uint64
 	group    string // see batching.Batch.Group
 	commands batching.Commands
+	expiry   time.Time // see batching.Commands.Expiry
 
 	unverifiable      bool                // a snapshot skipped log entries that may have held this batch
 	needsLocalResults bool                // the leader cannot send them
@@ -32,6 +34,7 @@ const (
 	outcomePending   batchAttemptOutcome = iota
 	outcomeCompleted                     // the commands have their results or errors
 	outcomeNoEffect                      // the attempt definitely has no effect, so the batch may be resent
+	outcomeExpired                       // likewise, but it is too late for that
 )
 
 // batchAttemptTracker tracks this node's batches that may be in the log, and learns their outcome from the log itself.
@@ -62,7 +65,9 @@ func (t *batchAttemptTracker) begin(b *batching.Batch, epoch uint64) *batchSubmi
 		return nil
 	}
 	t.lastNumber++
-	a := &batchSubmitAttempt{number: t.lastNumber, epoch: epoch, group: b.Group(), commands: commands}
+	a := &batchSubmitAttempt{
+		number: t.lastNumber, epoch: epoch, group: b.Group(), commands: commands, expiry: commands.Expiry(),
+	}
 	a.pending, a.endPending = context.WithCancel(context.Background())
 	t.waiting[a.number] = a
 	return a
