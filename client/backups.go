@@ -21,7 +21,7 @@ var ErrBackupAborted = errors.New("the node stopped sending the backup")
 // verifies.
 func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, error) {
 	r := c.newRequest(http.MethodGet, "/v1/cluster/backup", options)
-	file := &backupReader{client: c, isCanceled: func() bool { return ctx.Err() != nil }}
+	file := &backupReader{client: c, cancelCause: func() error { return context.Cause(ctx) }}
 	err := c.tryNodes(ctx, r, func(_ context.Context, node uint32) (failed *attemptError) {
 		file.node = node
 		file.ReadCloser, failed = c.openStream(ctx, c.nodes[node], r, c.config.AttemptTimeout) // it outlives the retries
@@ -36,15 +36,18 @@ func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, 
 // backupReader reports the premature end of a response as ErrBackupAborted.
 type backupReader struct {
 	io.ReadCloser
-	client     *Client
-	node       uint32 // an index of client.nodes
-	isCanceled func() bool
+	client      *Client
+	node        uint32       // an index of client.nodes
+	cancelCause func() error // of the caller's context
 }
 
 func (r *backupReader) Read(p []byte) (int, error) {
 	n, err := r.ReadCloser.Read(p)
-	if err == nil || errors.Is(err, io.EOF) || r.isCanceled() {
+	if err == nil || errors.Is(err, io.EOF) {
 		return n, err
+	}
+	if cause := r.cancelCause(); cause != nil {
+		return n, cause
 	}
 	r.client.preferNodeAfter(r.node)
 	return n, fmt.Errorf("%w (%w); see the log of %s", ErrBackupAborted, err, r.client.nodeName(r.client.nodes[r.node]))

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -31,5 +32,22 @@ func TestBackup_AbortMovesToNextNode(t *testing.T) {
 	}
 	if got, want := nodes.order(), "abcab"; got != want {
 		t.Errorf("requested %s, want %s", got, want)
+	}
+}
+
+func TestBackup_CancellationIsNoAbort(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	canceled := func(*http.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(iotest.ErrReader(context.Canceled))}, nil
+	}
+	file, err := (&script{steps: map[string][]step{"a": {canceled}}}).client(t).Backup(ctx)
+	cancel()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if _, err := io.ReadAll(file); err == nil || err.Error() != context.Canceled.Error() {
+		t.Errorf("got %v, want only the cancellation", err)
 	}
 }

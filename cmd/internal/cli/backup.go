@@ -92,11 +92,10 @@ func (r *clusterClient) downloadBackup(ctx context.Context, path string) error {
 		if err := restrictFileModeToOwner(r.program.Stdout); err != nil {
 			return err
 		}
-		info, err = backup.Copy(r.program.Stdout, from)
-	} else {
-		info, err = saveBackup(path, from)
-	}
-	if err != nil {
+		if info, err = backup.Copy(r.program.Stdout, from); err != nil {
+			return fmt.Errorf("the backup on standard output is unusable: %w", err)
+		}
+	} else if info, err = saveBackup(path, from); err != nil {
 		return fmt.Errorf("%s was not written: %w", path, err)
 	}
 	fmt.Fprintf(r.program.Stderr, "%s: %s, %s as of %s, %s in %v\n",
