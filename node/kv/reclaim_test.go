@@ -24,7 +24,8 @@ func newBlogBesideTinyExcess(t *testing.T) (*nodetest.Server, session.Key) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const fill = "for i = 1, 1000 do redis.call('SET', ARGV[1] .. i, 'x', 'EX', 7200) end"
+	// A script's limit is in real time, so each must be short even with the race detector on a busy machine.
+	const fill = "for i = 1, 100 do redis.call('SET', ARGV[1] .. i, 'x', 'EX', 7200) end"
 	for usage := int64(0); usage < 9<<20-400_000; {
 		if _, err := nodetest.Exec(s, shop.Key, "eval", fill, "0", rand.Text()); err != nil {
 			t.Fatal(err)
